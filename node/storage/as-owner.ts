@@ -33,6 +33,8 @@ export async function asOwner<T>(
     // Without this, a directory that the user cannot reach would look like one that does not exist.
     statSync(dataDir.root, { throwIfNoEntry: false });
   } catch (error) {
+    // In a container without capabilities, root is a user like any other, and the new member runs as that user too.
+    if (codeOf(error) === "EPERM" && !dataDir.hasMember) return await work();
     throw new QuorateError(
       "configuration",
       `${dataDir.root} belongs to user ${owner.uid}, but root cannot use it as that user (${codeOf(error)}): run the command as that user, where the member runs`,

@@ -124,3 +124,15 @@ describe("root", () => {
     assert.equal(await succeed(hashkv), hash);
   });
 });
+
+it("root without capabilities, as in a hardened container, restores into a volume that is open to all", async () => {
+  using at = await machine();
+  chmodSync(at.data, 0o777);
+  const restore = quorate(
+    "snapshot",
+    "restore",
+    join(at.secret, "snapshot.db"),
+    `--data-dir=${at.data}`,
+  );
+  await succeed(["setpriv", "--bounding-set=-all", "--inh-caps=-all", ...restore]);
+});

@@ -9,6 +9,8 @@ import type { RESTORE_FLAGS } from "./restore-flags.ts";
 
 /** How old the time in --min-revision may be without a warning. The user needs a moment to type the command. */
 const FRESH_MS = 60_000;
+/** An older time is probably left from an earlier restore. */
+const AGE_MS_MAX = 3_600_000;
 
 /** The new revision is the higher of the two results. All older revisions are compacted. */
 export interface Raise {
@@ -68,7 +70,11 @@ function timeOf(text: string, memberCount: number, unixMs: number): number {
     );
   const givenMs = parseTime("--min-revision", text);
   // The time may be left from an earlier restore. A single member has no others to agree with.
-  return memberCount === 1 ? Math.max(givenMs, unixMs) : givenMs;
+  if (memberCount === 1) return Math.max(givenMs, unixMs);
+  if (givenMs >= unixMs - AGE_MS_MAX) return givenMs;
+  throw usageError(
+    `--min-revision=${text} is more than an hour old, so clients may have seen higher revisions: restore all members with --min-revision=${timeText(unixMs)}. If other members have just been restored with the old time, pass --min-revision=${minRevisionAt(givenMs)}`,
+  );
 }
 
 /**

@@ -85,7 +85,7 @@ describe("the revision of a restore", () => {
     }
   });
 
-  it("comes with a warning if several members get the time of an earlier restore", async ({
+  it("comes with a warning if several members get an earlier time, which is rejected after an hour", async ({
     mock,
   }) => {
     mock.timers.enable({ apis: ["Date"], now: Date.UTC(2027, 0) });
@@ -96,11 +96,17 @@ describe("the revision of a restore", () => {
       (await restore(older, ...flags)).stderr,
       /--min-revision=2027-01-01T00:10:00Z instead/,
     );
+    const { clusterId } = await restore(older, ...flags);
+    mock.timers.tick(3_600_000);
+    const { code, stderr } = await restore(older, ...flags);
+    assert.equal(code, 2);
+    const [, number] = /more than an hour old.* (--min-revision=\d+)\n/.exec(stderr);
+    assert.equal((await restore(older, ...oneOfTwo("b"), number)).clusterId, clusterId);
   });
 
   it("is at least the bumped one, and below 10^14, whatever the time", async () => {
     for (const [flags, expected] of [
-      [[...oneOfTwo("a"), "--min-revision=2001-01-01T00:00:00Z"], 1_000_000_002],
+      [[...oneOfTwo("a"), "--min-revision=0"], 1_000_000_002],
       [["--min-revision=2999-01-01T00:00:00Z"], 9e13],
       [["--min-revision=50", "--bump-revision=10"], 50],
       [["--min-revision=50", "--bump-revision=100", "--mark-compacted"], 102],
