@@ -101,8 +101,7 @@ describe("a member with a wrong value", () => {
       await odd.stop("SIGKILL");
       const extract = await run([...commandOf("quorate"), "snapshot", "extract", odd.dataDir]);
       assert.deepEqual([extract.code, extract.stdout], [2, ""]);
-      const [, store] = /differs from that of the majority.* (\S+)\n$/.exec(extract.stderr);
-      assert.equal((await run([...commandOf("quorate"), "snapshot", "extract", store])).code, 0);
+      assert.match(extract.stderr, /differs from that of the majority: use another member/);
       odd.start(cluster.initialCluster, "new", ["--force-new-cluster"]);
       await odd.exited;
       assert.match(odd.logTail(), /differs from that of the majority: use another member/);

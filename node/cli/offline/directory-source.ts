@@ -7,7 +7,7 @@
  */
 import { createHash } from "node:crypto";
 import { mkdir } from "node:fs/promises";
-import { basename, dirname } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { copyStore } from "../../boot/copy-aside.ts";
 import { openStateMachine, takeLock } from "../../boot/open-member.ts";
@@ -49,7 +49,7 @@ export class DirectorySource implements MemberSource {
     if (whyOutvoted(dataDir.storePath()) !== null)
       throw new QuorateError(
         "configuration",
-        `the data in ${path} differs from that of the majority: use another member. To read this data anyway, name its store, ${dataDir.storePath()}`,
+        `the data in ${path} differs from that of the majority: use another member. To use this data anyway, delete ${join(dataDir.storePath(), "DOUBT")}`,
       );
     requireSingleMember(config);
     const lock = await asOwner(dataDir, () => takeLock(dataDir));

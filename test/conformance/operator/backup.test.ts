@@ -146,13 +146,10 @@ describe("backups before a kube-apiserver", { timeout: 180_000 }, () => {
     await pass(at("kv-1"));
     assert.equal(await phaseOf("kv-1"), "Deleting");
     await endPod("kv-1-delete", encodeResult({ kind: "delete", deleted: 2 }));
-    for (const name of ["kv-3", "kv-2"]) {
-      const marked = "--for=jsonpath={.metadata.deletionTimestamp}";
-      await kubectl("wait", marked, `--namespace=${NAMESPACE}`, `quoratebackup/${name}`);
-      await pass(at(name));
-    }
-    assert.equal(await readJob(kube, at("kv-2-delete")), null);
-    await kubectl("wait", "--for=delete", "crd/quoratebackups.quorate.io");
+    await until("the backup is gone", 30_000, async () => {
+      await pass(at("kv-1"));
+      return (await phaseOf("kv-1")) === undefined;
+    });
   });
 
   it("a schedule creates backups that the schema accepts", async () => {
@@ -231,11 +228,13 @@ describe("backups before a kube-apiserver", { timeout: 180_000 }, () => {
     // Neither clusters nor VolumeSnapshots are served now. The store stays, so that a Job could delete the file.
     await kubectl("delete", "crd", "quorateclusters.quorate.io");
     await kubectl("delete", "crd", "quoratebackups.quorate.io", "--wait=false");
-    await until("the backup is gone", 60_000, async () => {
-      for (const name of ["kv-3", "kv-2"]) await pass(at(name));
-      assert.equal(await readJob(kube, at("kv-2-delete")), null);
-      return (await phaseOf("kv-2")) === undefined && (await phaseOf("kv-3")) === undefined;
-    });
+    for (const name of ["kv-3", "kv-2"]) {
+      const marked = "--for=jsonpath={.metadata.deletionTimestamp}";
+      await kubectl("wait", marked, `--namespace=${NAMESPACE}`, `quoratebackup/${name}`);
+      await pass(at(name));
+    }
+    assert.equal(await readJob(kube, at("kv-2-delete")), null);
+    await kubectl("wait", "--for=delete", "crd/quoratebackups.quorate.io");
     await kubectl("delete", "--ignore-not-found", "-f", CRDS);
   });
 });
