@@ -75,7 +75,7 @@ async function addFinalizer(kube: KubeApi, backup: QuorateBackup): Promise<Recon
 
 /**
  * Deletes the snapshot of a deleted backup if a person or the schedule has given it up, and lets the backup go. Any other
- * deletion may have been made with `--cascade=orphan` in order to keep the snapshot, and Kubernetes leaves no trace of that option.
+ * deletion may have been made with `--cascade=orphan` to keep the snapshot, and Kubernetes leaves no trace of that option.
  */
 async function removeSnapshot(
   context: MemberBackupContext,
