@@ -41,7 +41,7 @@ const archive = (...args) => captured(runArchive, [...args, `--store-dir=${root}
 /** Runs the restore that `archive fetch` has printed, without raising the revision. Returns the revision, or else the error. */
 async function restoredRevision(log: string, dataDir: string): Promise<number | string> {
   const [, next] = /^next: quorate (.*) --min-revision=\S+ --data-dir=…$/m.exec(log) ?? [];
-  const rest = [`--data-dir=${dataDir}`, "--output=json"];
+  const rest = [`--data-dir=${dataDir}`, "--keep-revision", "--output=json"];
   const { stdout, stderr } = await command([...next.split(" "), ...rest]);
   return stdout === "" ? stderr : JSON.parse(stdout).revision;
 }
