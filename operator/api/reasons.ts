@@ -242,7 +242,7 @@ export const STALLED_REASONS = {
     "Replace the members that have wrong data. The message has the commands.",
   ),
   ComparisonFailed: info(
-    "The members' data must be compared, and that has failed for ten minutes. Moves, scale-ins, and replacements of healthy members wait.",
+    "The members' data must be compared, and that has failed for ten minutes, or is taking longer than the size of the data explains. Moves, scaling, and replacements of healthy members wait.",
     "Repair or replace the member that the message names, or release the hold with the command in the message.",
   ),
   SeedLost: info(

@@ -324,15 +324,19 @@ export function isCaughtUp(view: ClusterView, slot: MemberSlot): boolean {
  * Returns the extra time that a member gets before it counts as late, which is the time to copy the database. Returns 0 unless
  * the member is opening its data or receiving data from the leader.
  */
-export function catchUpMs({ slots, leader }: ClusterView, { boot, member }: MemberSlot): number {
+export function catchUpMs(view: ClusterView, { boot, member }: MemberSlot): number {
   if (boot === null) return 0;
   // A learner always counts as behind, because its distance in entries can mislead. After a restore the log is short, so even an
   // empty learner may be within `LAG_MAX` of the leader, however much data it has to copy.
   const isBehind =
     member?.isLearner === true ||
-    (boot.appliedIndex ?? 0) + LAG_MAX < (leader?.state?.raftIndex ?? 0);
+    (boot.appliedIndex ?? 0) + LAG_MAX < (view.leader?.state?.raftIndex ?? 0);
   const isReceivingData = boot.leader !== null && isBehind;
-  if (boot.phase !== "Starting" && !isReceivingData) return 0;
+  return boot.phase === "Starting" || isReceivingData ? copyMs(view) : 0;
+}
+
+/** Returns the time that is allowed for reading or writing the largest database once. */
+export function copyMs({ slots }: ClusterView): number {
   const largestDbBytes = Math.max(...slots.map(({ state }) => state?.dbSize ?? 0));
   return 1_000 * copySeconds(largestDbBytes);
 }

@@ -2,9 +2,10 @@
  * Asks for comparisons that do not wait for the daily one: after a backup or the archiver has seen members differ, and before a
  * member that works gives up its copy of the data. A request is a field of the journal, which `comparison.ts` serves and clears.
  */
+import { hasTrait } from "../../../api/operations.ts";
 import { digestOf } from "../../../base/digest.ts";
 import { type Action, type Wait, stalled, wait } from "../../model/action.ts";
-import { type ClusterView, type MemberSlot, isCaughtUp } from "../../model/cluster-view.ts";
+import { type ClusterView, type MemberSlot, copyMs, isCaughtUp } from "../../model/cluster-view.ts";
 import { reportedDifferences } from "../../model/differences.ts";
 import {
   RELEASE_ANNOTATION,
@@ -24,12 +25,15 @@ const VALID_MS = 300_000;
 const FAILURES_MIN = 3;
 
 /** Returns the voters that can be compared now. The others may have compacted the revision of a member that is far behind. */
+export function caughtUpVoters(view: ClusterView): MemberSlot[] {
+  return runningVoters(view).filter((slot) => view.leader === null || isCaughtUp(view, slot));
+}
+
 export function runningVoters(view: ClusterView): MemberSlot[] {
   return view.slots.filter(
     (slot) =>
       slot.member?.isLearner === false &&
       slot.state?.leader != null &&
-      (view.leader === null || isCaughtUp(view, slot)) &&
       !isSetAside(view, slot) &&
       doubtOf(view, slot)?.isGivenUp !== true,
   );
@@ -69,7 +73,7 @@ function wereJustCompared(view: ClusterView): boolean {
     // Each removal needs a comparison of its own.
     last.members?.every((id) => view.memberList?.some((member) => member.id === id)) === true &&
     Math.abs(view.observed.now - Date.parse(last.at)) < VALID_MS &&
-    runningVoters(view).every(({ member }) => last.members?.includes(member?.id ?? ""))
+    caughtUpVoters(view).every(({ member }) => last.members?.includes(member?.id ?? ""))
   );
 }
 
@@ -82,20 +86,30 @@ export function failsToHash({ observed }: ClusterView, { name }: MemberSlot): bo
 /** Returns the wait that reports a requested comparison that does not finish, or null if there is none. */
 export function overdueComparisonWait(view: ClusterView): Wait | null {
   const { comparisonRequestedAt } = view.journal;
-  const { hashTrouble, now, cluster } = view.observed;
-  if (comparisonRequestedAt === undefined || hashTrouble === undefined) return null;
+  const { hashes, hashTrouble, now, cluster } = view.observed;
+  if (comparisonRequestedAt === undefined || hashes?.known !== false) return null;
   const id = idOfRequest(view);
-  if (now - Date.parse(comparisonRequestedAt) < STEP_MS || isReleased(view, id)) return null;
+  if (now < deadlineOf(view, comparisonRequestedAt) || isReleased(view, id)) return null;
   const { name, namespace = "" } = cluster.metadata;
   const damaged = view.slots.find((slot) => failsToHash(view, slot));
   const release = REMEDIES.releaseHold(name, namespace, `${RELEASE_ANNOTATION}=${id}`);
   const sentences = [
-    `the members' data cannot be compared: ${hashTrouble.why}`,
+    hashTrouble === undefined
+      ? "the comparison of the members' data is taking longer than expected"
+      : `the members' data cannot be compared: ${hashTrouble.why}`,
     damaged !== undefined &&
       `If the volume of ${damaged.name} is damaged, run ${inNamespace(view, REMEDIES.replaceMember(name, damaged.name))}`,
     `Meanwhile, the operator removes no member that works. To release this hold, run ${release}`,
   ];
   return stalled("ComparisonFailed", sentences.filter((each) => each !== false).join(". "));
+}
+
+/** Unless an attempt has failed, the members get extra time to read their data twice, since a mismatch is checked again. */
+function deadlineOf(view: ClusterView, requestedAt: string): number {
+  // A request can outlast a hibernation or a restore, during which nothing is compared.
+  const start = view.journal.history.findLast((each) => hasTrait(each, "startsOrStops"));
+  const since = Math.max(Date.parse(requestedAt), Date.parse(start?.finishedAt ?? requestedAt));
+  return since + STEP_MS + (view.observed.hashTrouble === undefined ? 2 * copyMs(view) : 0);
 }
 
 function idOfRequest({ journal }: ClusterView): string {

@@ -31,7 +31,7 @@ import { isFreeze } from "../../model/freeze.ts";
 import { valueOf } from "../../model/observed-state.ts";
 import { isOnDeletedClaim } from "../../model/safe-copies.ts";
 import { write } from "../../model/step.ts";
-import { runningVoters } from "./comparison-requests.ts";
+import { caughtUpVoters, runningVoters } from "./comparison-requests.ts";
 import { needsReplacement } from "./member-repair.ts";
 
 const DAY_MS = 24 * 60 * 60_000;
@@ -76,10 +76,11 @@ export function hashOrderOf(view: ClusterView): HashOrder | null {
   const occasion = occasionOf(view);
   if (occasion === null) return null;
   // Once members are known to differ, an agreement among some of them settles nothing.
-  const slots =
-    occasion === "urgent" && !isDisputed(view)
-      ? runningVoters(view)
-      : view.slots.filter((slot) => hasDataToCompare(view, slot));
+  const needsAll = occasion !== "urgent" || isDisputed(view);
+  const candidates = needsAll
+    ? view.slots.filter((slot) => hasDataToCompare(view, slot))
+    : runningVoters(view);
+  const slots = needsAll ? candidates : caughtUpVoters(view);
   return {
     key: digestOf([
       journal.clusterId,
@@ -91,7 +92,8 @@ export function hashOrderOf(view: ClusterView): HashOrder | null {
           .map(({ memberId }) => memberId)
           .toSorted(),
       ],
-      slots.map((slot) => [slot.member?.id, claimUidOf(slot)]),
+      // A member that lags for a moment must not discard the attempt that runs.
+      candidates.map((slot) => [slot.member?.id, claimUidOf(slot)]),
     ]),
     members: slots.map(({ name }) => name),
     revision: Math.min(...slots.map(({ state }) => state?.revision ?? 0)),
