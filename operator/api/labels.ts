@@ -158,6 +158,13 @@ export const KEY_DOCS: readonly KeyDoc[] = [
     means: "The tasks that destroy data and must not run again, in case the journal is lost.",
   },
   {
+    name: "quorate.io/outvoted",
+    kind: "annotation",
+    on: "PersistentVolumeClaims of members",
+    means:
+      "The majority has outvoted the data on this claim. Its member stays fenced if the journal is lost, or the claim is copied.",
+  },
+  {
     name: "quorate.io/copy-of",
     kind: "annotation",
     on: "PersistentVolumeClaims made from a VolumeSnapshot",

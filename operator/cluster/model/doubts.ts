@@ -3,13 +3,17 @@
  * whether members that differ hold the operator's deletions and joins.
  */
 import { digestOf } from "../../base/digest.ts";
+import { parseObject } from "../../base/json.ts";
 import { type ClusterView, type MemberSlot, containerOf } from "./cluster-view.ts";
 import type { Comparison, CoveredState, Doubt, Mismatch } from "./findings.ts";
 import { type Journal, isDiskInDoubt } from "./journal.ts";
-import { isTerminating } from "./kube-types.ts";
+import { type Claim, isTerminating } from "./kube-types.ts";
 
 /** Annotation of the cluster: the ID of one mismatch, or of one unfinished comparison, that no longer holds anything. */
 export const RELEASE_ANNOTATION = "quorate.io/released-mismatch";
+
+/** Annotation of a claim: the JSON of `claimUid` and `clusterId`, which say which data the majority has outvoted. */
+export const OUTVOTED_ANNOTATION = "quorate.io/outvoted";
 
 /** The part of `OTHER_HISTORY` that all releases share. Earlier ones exit with it, instead of reporting it. */
 const ONLY_COPY = "the only copy of acknowledged writes";
@@ -22,9 +26,9 @@ export function claimUidOf({ claim }: MemberSlot): string {
 export function doubtOf(view: ClusterView, slot: MemberSlot): Doubt | null {
   const { claim, boot } = slot;
   if (claim === null) return null;
-  const recorded = view.journal.doubts?.[claimUidOf(slot)];
+  const recorded = view.journal.doubts?.[claimUidOf(slot)] ?? annotatedDoubt(view, claim, "onCopy");
   const reported = reportedReason(view, slot);
-  if (recorded === undefined || isDisproved(view, slot, recorded, reported))
+  if (recorded === null || isDisproved(view, slot, recorded, reported))
     return reported === null ? null : newDoubt(view, slot, reported);
   // A person who has deleted the claim has decided.
   if (isTerminating(claim)) return { ...recorded, isGivenUp: true };
@@ -34,6 +38,37 @@ export function doubtOf(view: ClusterView, slot: MemberSlot): Doubt | null {
   if (recorded.isGivenUp === true && (hasGrown || isWorse))
     return newDoubt(view, slot, reported ?? recorded.reason);
   return recorded;
+}
+
+/**
+ * Returns the doubt in the claim's annotation, or null if there is none. An existing journal is right about the claim that was
+ * annotated, because an earlier release settles a doubt without removing the annotation. But it knows nothing about a copy.
+ */
+export function annotatedDoubt(
+  view: Pick<ClusterView, "observed">,
+  { metadata }: Claim,
+  counts: "always" | "onCopy",
+): Doubt | null {
+  const text = metadata.annotations?.[OUTVOTED_ANNOTATION];
+  if (text === undefined) return null;
+  const { claimUid, clusterId } = parseObject(text) ?? {};
+  if (typeof clusterId !== "string" || (counts === "onCopy" && claimUid === metadata.uid))
+    return null;
+  return {
+    reason: "differs",
+    clusterId,
+    end: null,
+    earlierTasks: taskUidsOf(view),
+    isFenced: true,
+  };
+}
+
+/** Returns the value that the slot's claim should have in `OUTVOTED_ANNOTATION`, or null if it should have none. */
+export function outvotedAnnotationOf(view: ClusterView, slot: MemberSlot): string | null {
+  const doubt = doubtOf(view, slot);
+  if (doubt?.isFenced !== true) return null;
+  const clusterId = doubt.clusterId ?? view.journal.clusterId;
+  return JSON.stringify({ claimUid: claimUidOf(slot), clusterId });
 }
 
 /** Returns the value of `journal.doubts` that has everything that is known now, with these changes by claim UID. */
@@ -65,7 +100,7 @@ export function newDoubt(view: ClusterView, slot: MemberSlot, reason: Doubt["rea
 }
 
 /** Returns the UIDs of the tasks that could give up a claim. */
-export function taskUidsOf({ observed }: ClusterView): string[] {
+export function taskUidsOf({ observed }: Pick<ClusterView, "observed">): string[] {
   return observed.tasks
     .filter(({ spec }) => (spec.replaceMember ?? spec.recoverQuorum) !== undefined)
     .map(({ metadata }) => metadata.uid ?? "");

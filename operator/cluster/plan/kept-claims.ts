@@ -1,25 +1,43 @@
 /** Records what is known against claims, and tells the user about the claims that stay and about members that differ. */
 import { isSameJson } from "../../base/json.ts";
+import { PERSISTENT_VOLUME_CLAIM } from "../../kube/resources.ts";
 import { type Action, type Wait, stalled } from "../model/action.ts";
 import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
 import {
+  OUTVOTED_ANNOTATION,
   RELEASE_ANNOTATION,
+  claimUidOf,
   doubtOf,
   doubtsWith,
   holdOf,
   idOfMismatch,
   membersAmong,
   mismatchOf,
+  outvotedAnnotationOf,
 } from "../model/doubts.ts";
 import type { Doubt } from "../model/findings.ts";
 import { REMEDIES, inNamespace } from "../model/remedies.ts";
 import { hasDataBeforeSeed, setAsideOn } from "../model/set-aside.ts";
 import { write } from "../model/step.ts";
+import { planAnnotation } from "./annotation.ts";
 
 /** Keeps `journal.doubts` up to date. */
 export function planDoubtRecords(view: ClusterView): Action | null {
   const doubts = doubtsWith(view);
   return isSameJson(doubts ?? {}, view.journal.doubts ?? {}) ? null : write(view, { doubts });
+}
+
+/** Repeats on each claim whether its member is outvoted, because the claim can outlast the journal. */
+export function planOutvotedAnnotations(view: ClusterView): Action | null {
+  const changes = view.slots.flatMap((slot) => {
+    const value = outvotedAnnotationOf(view, slot);
+    // On a copy, the annotation is the only record until the journal has the doubt.
+    const isRecorded = value === null || view.journal.doubts?.[claimUidOf(slot)] !== undefined;
+    return slot.claim !== null && isRecorded
+      ? planAnnotation(PERSISTENT_VOLUME_CLAIM, slot.claim, OUTVOTED_ANNOTATION, value)
+      : [];
+  });
+  return changes.length === 0 ? null : { kind: "metadata", changes };
 }
 
 /** Returns the wait that says why this claim stays and who can decide, or null if nothing is known against it or holds it. */

@@ -48,7 +48,7 @@ import { planCorruptionRepairStart } from "./repair/corruption-repair.ts";
 import { planFencing, planFencingOfOutvoted, planUnfencing } from "./membership/fencing.ts";
 import { planFollowedCluster, planSeedAgain } from "./lifecycle/following.ts";
 import { keepingCopies, planDeletedClaims } from "./keep-copies.ts";
-import { planDoubtRecords } from "./kept-claims.ts";
+import { planDoubtRecords, planOutvotedAnnotations } from "./kept-claims.ts";
 import { planLayoutUpgrade } from "./security/layout-upgrade.ts";
 import { planKeptSecrets } from "./security/kept-secrets.ts";
 import { planFrozen } from "./lifecycle/frozen.ts";
@@ -175,6 +175,7 @@ const ALWAYS: readonly Upkeep[] = [
   { decide: planDoubtRecords, holdsUp: "nothing" },
   { decide: planComparisonRecord, holdsUp: "nothing" },
   { decide: planFencingOfOutvoted, holdsUp: "nothing" },
+  { decide: planOutvotedAnnotations, holdsUp: "nothing" },
   { decide: planReportedComparison, holdsUp: "nothing" },
   { decide: planDeletedUsers, holdsUp: "nothing" },
   { decide: planPodLabels, holdsUp: "nothing" },

@@ -212,7 +212,11 @@ function rebuildFromMembers(view: ClusterView): Partial<Journal> | null {
   const boot: Record<string, BootFile> = { ...bootFilesWithoutTicket(view, "") };
   for (const { name, member } of view.slots) {
     if (member === null) continue;
-    boot[name] = { ticket: null, fence: { incarnation, clusterId, memberId: member.id } };
+    boot[name] = {
+      ...boot[name],
+      ticket: null,
+      fence: { incarnation, clusterId, memberId: member.id },
+    };
   }
   return { clusterId, incarnation, boot };
 }

@@ -8,6 +8,7 @@ import { withAccessMode } from "../../model/access-mode.ts";
 import { type Action, stalled, wait } from "../../model/action.ts";
 import { wantedTag } from "../rollout/image-tag.ts";
 import { findContainer } from "../../model/containers.ts";
+import { annotatedDoubt } from "../../model/doubts.ts";
 import { acceptSpec, refuseVersion } from "../spec-acceptance.ts";
 import { type ObservedState, specOf } from "../../model/observed-state.ts";
 import type { Journal, PinnedSettings } from "../../model/journal.ts";
@@ -18,6 +19,7 @@ import {
   COPY_ANNOTATION,
   claimOrdinalOf,
   clusterNames,
+  podName,
 } from "../../model/names.ts";
 import { type QuotaDefault, askedQuota, withRestoreRoom } from "../../model/quota.ts";
 import { hasImageIds } from "../../objects/pod-security.ts";
@@ -74,7 +76,7 @@ export function planClusterCreation(observed: ObservedState): Action {
     // A restore starts without pods, because its Job needs the disk.
     size: start.type === "Restore" ? 0 : size,
     wakeSize: null,
-    boot: {},
+    ...outvotedRecords(observed),
     operation: buildOperation(start, { counter: 0, accepted }, observed.now, null),
     counter: 1,
     recreates: {},
@@ -90,6 +92,23 @@ export function planClusterCreation(observed: ObservedState): Action {
     history: [],
   };
   return { kind: "journal", document };
+}
+
+/** Returns the doubts and fences of members that an earlier journal knew to be outvoted, so that they never serve again. */
+function outvotedRecords(observed: ObservedState): Pick<Journal, "boot" | "doubts"> {
+  const { name } = observed.cluster.metadata;
+  const outvoted = [...observed.claims.values()].flatMap((claim) => {
+    const ordinal = claimOrdinalOf(name, claim.metadata.name);
+    const doubt = annotatedDoubt({ observed }, claim, "always");
+    if (ordinal === null || doubt === null) return [];
+    return [{ member: podName(name, ordinal), uid: claim.metadata.uid ?? "", doubt }];
+  });
+  if (outvoted.length === 0) return { boot: {} };
+  const fenced = { ticket: null, fence: null, fencedByUser: true } as const;
+  return {
+    boot: Object.fromEntries(outvoted.map(({ member }) => [member, fenced])),
+    doubts: Object.fromEntries(outvoted.map(({ uid, doubt }) => [uid, doubt])),
+  };
 }
 
 /**

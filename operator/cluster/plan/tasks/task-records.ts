@@ -14,16 +14,16 @@
 import type { QuorateTask } from "../../../api/gen/types.ts";
 import { digestOf } from "../../../base/digest.ts";
 import { isSameJson, parseObject } from "../../../base/json.ts";
-import type { KubeObject, Resource } from "../../../kube/api.ts";
+import type { KubeObject } from "../../../kube/api.ts";
 import { PERSISTENT_VOLUME_CLAIM, QUORATE_TASK } from "../../../kube/resources.ts";
-import type { Action, ObjectMetadata, TaskProgress } from "../../model/action.ts";
+import type { Action, TaskProgress } from "../../model/action.ts";
 import type { ClusterView } from "../../model/cluster-view.ts";
 import type { TaskRecord } from "../../model/journal.ts";
-import { isTerminating } from "../../model/kube-types.ts";
 import { VELERO_LABEL } from "../../model/names.ts";
 import { write } from "../../model/step.ts";
 import { isOver } from "../../model/task-status.ts";
 import { REMEDIES } from "../../model/remedies.ts";
+import { planAnnotation } from "../annotation.ts";
 import { REPEAT_ANNOTATION, allowsRepeat, isAskedAgain } from "./task-repeats.ts";
 
 /** On volume claims: a copy of the records, which lasts as long as the data. */
@@ -255,16 +255,4 @@ export function planTaskTraces(view: ClusterView): Action | null {
       ),
   ];
   return changes.length === 0 ? null : { kind: "metadata", changes };
-}
-
-/** Returns the change that sets an annotation, or none if the object has that value already or is being deleted. */
-function planAnnotation(
-  resource: Resource,
-  object: KubeObject,
-  key: string,
-  value: string,
-): ObjectMetadata[] {
-  const { name, uid = "", annotations } = object.metadata;
-  if (isTerminating(object) || annotations?.[key] === value) return [];
-  return [{ resource, name, uid, change: { labels: {}, annotations: { [key]: value } } }];
 }
