@@ -3414,6 +3414,9 @@ spec:
                         description: The node that the member runs on.
                         maxLength: 253
                         type: string
+                      outvoted:
+                        description: True if the member's data differs from that of the majority, so that the operator has fenced it.
+                        type: boolean
                       phase:
                         description: "Phase of the member. Pending: it has not started. AwaitingTicket: its volume is empty, and it waits for the operator's permission to join. Starting: it is loading its data. Running: it is part of the cluster. Fenced: it serves nothing, because its data no longer belongs to the cluster or because of kubectl quorate fence. Unreachable: it does not respond. Terminating: its pod is being deleted."
                         enum:
@@ -3430,7 +3433,7 @@ spec:
                         maxLength: 253
                         type: string
                       raftIndex:
-                        description: Index of the member's last Raft log entry. Set only while the cluster has no quorum. The member with the highest raftTerm, and then the highest raftIndex, has the newest data.
+                        description: Index of the member's last Raft log entry. Set only while the cluster has no quorum. The member with the highest raftTerm, and then the highest raftIndex, has the newest data. Leave out a member that is outvoted.
                         format: int64
                         minimum: 0
                         type: integer

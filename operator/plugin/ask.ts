@@ -137,7 +137,8 @@ export const ASK_COMMANDS = [
       const { survivor } = flags;
       if (survivor === null) {
         const candidates = members.map(
-          ({ name: pod, phase, ...log }) => `${pod} (${phase}, ${lastEntryOf(log)})`,
+          ({ name: pod, phase, ...log }) =>
+            `${pod} (${log.outvoted === true ? "outvoted" : phase}, ${lastEntryOf(log)})`,
         );
         throw usageError(
           `specify the member whose data to keep with --survivor MEMBER; the first one has the newest log: ${candidates.join(", ")}`,
@@ -145,7 +146,9 @@ export const ASK_COMMANDS = [
       }
       const chosen = members.find((member) => member.name === survivor);
       const [newest] = members;
-      if (chosen !== undefined && newest !== undefined && byNewestLog(newest, chosen) < 0)
+      if (chosen?.outvoted === true)
+        session.note(`${survivor} is outvoted: its data differs from that of the majority`);
+      else if (chosen !== undefined && newest !== undefined && byNewestLog(newest, chosen) < 0)
         session.note(
           `${newest.name} has newer data (${lastEntryOf(newest)}) than ${survivor} (${lastEntryOf(chosen)})`,
         );
@@ -172,11 +175,18 @@ export const ASK_COMMANDS = [
   }),
 ];
 
-type LastEntry = Pick<MemberStatus, "raftTerm" | "raftIndex">;
+type LastEntry = Pick<MemberStatus, "raftTerm" | "raftIndex" | "outvoted">;
 
-/** Sorts the newest log first, as in Raft: by the term, then the index of the last entry. Members without a report come last. */
+/**
+ * Sorts the newest log first, as in Raft: by the term, then the index of the last entry. Members without a report follow, and
+ * outvoted members come last.
+ */
 function byNewestLog(a: LastEntry, b: LastEntry): number {
-  return (b.raftTerm ?? -1) - (a.raftTerm ?? -1) || (b.raftIndex ?? -1) - (a.raftIndex ?? -1);
+  return (
+    Number(a.outvoted === true) - Number(b.outvoted === true) ||
+    (b.raftTerm ?? -1) - (a.raftTerm ?? -1) ||
+    (b.raftIndex ?? -1) - (a.raftIndex ?? -1)
+  );
 }
 
 function lastEntryOf({ raftTerm, raftIndex }: LastEntry): string {

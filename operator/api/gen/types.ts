@@ -1549,6 +1549,8 @@ export interface MemberStatus {
   readonly reason?: string | undefined;
   /** Whether the member is the leader. */
   readonly leader: boolean;
+  /** True if the member's data differs from that of the majority, so that the operator has fenced it. */
+  readonly outvoted?: boolean | undefined;
   /** Version of Quorate that the member runs. */
   readonly version?: string | undefined;
   /** Git commit of the member's build. Members of version 0.1.0 do not report a commit. */
@@ -1563,7 +1565,7 @@ export interface MemberStatus {
   readonly dbSize?: string | number | undefined;
   /**
    * Index of the member's last Raft log entry. Set only while the cluster has no quorum. The member with the
-   * highest raftTerm, and then the highest raftIndex, has the newest data.
+   * highest raftTerm, and then the highest raftIndex, has the newest data. Leave out a member that is outvoted.
    */
   readonly raftIndex?: number | undefined;
   /** Term of the member's last Raft log entry. Set only while the cluster has no quorum. */

@@ -98,6 +98,9 @@ const member: ObjectNode = object("MemberStatus", "A pod and its member.", {
   ready: boolean("Whether the member's pod is ready.", { required: true }),
   reason: string("Why the pod is not ready.", TEXT),
   leader: boolean("Whether the member is the leader.", { required: true }),
+  outvoted: boolean(
+    "True if the member's data differs from that of the majority, so that the operator has fenced it.",
+  ),
   version: string("Version of Quorate that the member runs.", WORD),
   commit: string(
     "Git commit of the member's build. Members of version 0.1.0 do not report a commit.",
@@ -108,7 +111,7 @@ const member: ObjectNode = object("MemberStatus", "A pod and its member.", {
   pvcUID: string("UID of the member's PersistentVolumeClaim.", WORD),
   dbSize: quantity("Size of the member's database."),
   raftIndex: int64(
-    "Index of the member's last Raft log entry. Set only while the cluster has no quorum. The member with the highest raftTerm, and then the highest raftIndex, has the newest data.",
+    "Index of the member's last Raft log entry. Set only while the cluster has no quorum. The member with the highest raftTerm, and then the highest raftIndex, has the newest data. Leave out a member that is outvoted.",
     { minimum: 0 },
   ),
   raftTerm: int64(

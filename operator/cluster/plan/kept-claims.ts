@@ -20,6 +20,7 @@ import { REMEDIES, inNamespace } from "../model/remedies.ts";
 import { hasDataBeforeSeed, setAsideOn } from "../model/set-aside.ts";
 import { write } from "../model/step.ts";
 import { planAnnotation } from "./annotation.ts";
+import { bestSurvivor, recoveryCommand } from "./repair/quorum-recovery.ts";
 
 /** Keeps `journal.doubts` up to date. */
 export function planDoubtRecords(view: ClusterView): Action | null {
@@ -80,11 +81,19 @@ export function keptClaimWait(view: ClusterView, slot: MemberSlot): Wait | null 
   const needsPod = slot.ordinal < view.journal.size ? "" : `once ${slot.name} has a pod again, `;
   const message =
     `the claim ${metadata.name} (${String(size)}) is kept, because ${describeDoubt(slot, doubt)}. ` +
+    (doubt.reason === "differs" ? betterSurvivorText(view) : "") +
     `To continue with its data and give up that of the other members, ${needsPod}run ${recover}. ` +
     `To give up its data, run ${inNamespace(view, REMEDIES.replaceMember(name, slot.name))}`;
   if (doubt.reason === "differs") return stalled("MembersDiffer", message);
   const isApartMember = doubt.reason === "apart" && slot.member !== null;
   return stalled(isApartMember ? "DataLost" : "RetainedClaim", message);
+}
+
+/** Without a quorum, no member can be replaced. The only other advice would then be to continue with the data that differs. */
+function betterSurvivorText(view: ClusterView): string {
+  const best = view.memberList === null ? bestSurvivor(view) : null;
+  if (best === null || doubtOf(view, best) !== null) return "";
+  return `If the quorum is lost for good, leave that claim out, and run ${recoveryCommand(view)}. `;
 }
 
 function describeDoubt({ name }: MemberSlot, { reason, clusterId, isFenced }: Doubt): string {

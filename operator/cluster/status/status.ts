@@ -8,6 +8,7 @@ import { versionInTag } from "../../../src/base/version.ts";
 import type { MemberStatus, OperationStatus, QuorateClusterStatus } from "../../api/gen/types.ts";
 import { roundedQuantity } from "../../api/quantity.ts";
 import type { Action } from "../model/action.ts";
+import { doubtOf } from "../model/doubts.ts";
 import { buildConditions } from "./conditions.ts";
 import { imageOf } from "../objects/stateful-set.ts";
 import { type ObservedState, specOf, valueOf } from "../model/observed-state.ts";
@@ -157,6 +158,7 @@ function memberStatus(view: ClusterView, slot: MemberSlot): MemberStatus {
     ready,
     ...(ready ? {} : { reason: describePod(view, slot) }),
     leader: view.leader?.name === name,
+    ...(doubtOf(view, slot)?.isFenced === true ? { outvoted: true } : {}),
     ...(boot === null ? {} : { version: boot.version }),
     ...(boot?.commit === undefined ? {} : { commit: boot.commit }),
     ...(node === undefined ? {} : { node }),

@@ -2011,6 +2011,9 @@ spec:
                       leader:
                         type: boolean
                         description: Whether the member is the leader.
+                      outvoted:
+                        type: boolean
+                        description: True if the member's data differs from that of the majority, so that the operator has fenced it.
                       version:
                         type: string
                         maxLength: 253
@@ -2042,7 +2045,7 @@ spec:
                         type: integer
                         format: int64
                         minimum: 0
-                        description: Index of the member's last Raft log entry. Set only while the cluster has no quorum. The member with the highest raftTerm, and then the highest raftIndex, has the newest data.
+                        description: Index of the member's last Raft log entry. Set only while the cluster has no quorum. The member with the highest raftTerm, and then the highest raftIndex, has the newest data. Leave out a member that is outvoted.
                       raftTerm:
                         type: integer
                         format: int64

@@ -124,6 +124,19 @@ describe("a command of the plugin for the operator", () => {
     ]);
   });
 
+  it("lists an outvoted member last for a recovery, and warns only if that one is chosen", async () => {
+    const common = { role: "None", ready: false, leader: false, recreates: 0, raftTerm: 3 };
+    const members = [
+      { ...common, name: "kv-0", phase: "Fenced", raftIndex: 90, outvoted: true },
+      { ...common, name: "kv-2", phase: "Running", raftIndex: 80 },
+    ];
+    await stage.addCluster("lost", {}, { members });
+    await assert.rejects(stage.run("recover", "lost"), /log: kv-2 .*, kv-0 \(outvoted, /);
+    for (const survivor of ["kv-0", "kv-2"])
+      await assert.rejects(stage.run("recover", "lost", "--survivor", survivor), /acknowledge/);
+    assert.deepEqual(stage.noted, ["kv-0 is outvoted: its data differs from that of the majority"]);
+  });
+
   it("creates a backup and prints its location", async () => {
     const running = stage.run("backup", "kv", "--store", "s3", "--path", "a/");
     const made = await stage.answer(QUORATE_BACKUP, `kv-backup-${STAMP}`, {
