@@ -22,11 +22,11 @@ export interface MemberHash<Id> extends Testimony<Id> {
 }
 
 export interface Vote<Id> {
-  /** The largest group of members with equal hashes, in the order of preference. Only they may be copied. */
+  /** The group of equal hashes with the most witnesses, in the order of preference. Only they may be copied. */
   readonly agreeing: readonly Id[];
   /** Whether two of them are witnesses. Members that have copied each other prove nothing, even if all members agree. */
   readonly isConfirmed: boolean;
-  /** The members outside the largest group of equal hashes. */
+  /** The members outside that group. */
   readonly differing: readonly Id[];
   /** Whether the hashes differ, and it is unknown which members are right. */
   readonly isSplit: boolean;
@@ -43,9 +43,9 @@ export function vote<Id>(hashes: readonly Testimony<Id>[], voters: number): Vote
   const verdict = compareHashes(hashes, voters);
   const witnessesIn = (group: readonly Testimony<Id>[]): number =>
     group.filter(({ isWitness }) => isWitness).length;
-  // A majority is also the largest group. Without one, the largest group is only the best guess.
+  // A majority has the most witnesses. Without one, this is only the best guess, to which copies of a member add little.
   const [best = []] = [...Map.groupBy(hashes, ({ hash }) => hash).values()].toSorted(
-    (a, b) => b.length - a.length || witnessesIn(b) - witnessesIn(a),
+    (a, b) => witnessesIn(b) - witnessesIn(a) || b.length - a.length,
   );
   const isSplit = verdict.kind === "split";
   return {

@@ -31,6 +31,7 @@ describe("the vote on the members to copy", () => {
     ["passes over a silent member, even if the others are no witnesses", "-Aa", [1, 2], false],
     ["takes the larger group, unconfirmed, if the origins are unknown", "baa", [1, 2], false],
     ["confirms nothing if a member and its copy differ from a witness", "BbA", [0, 1], false],
+    ["prefers two witnesses to one witness and its two copies", "BAAbb", [1, 2], false],
     ["confirms nothing if two witnesses contradict two others", "AABB-", [0, 1], false],
   ];
   for (const [claim, letters, agreeing, isConfirmed] of table)
