@@ -14,6 +14,7 @@
  */
 import { type Action, stalled, awaitMemberList } from "../../model/action.ts";
 import { durationMs } from "../../../../src/process/duration.ts";
+import { lastComparison } from "../../model/doubts.ts";
 import { isTerminating, unreadySince } from "../../model/kube-types.ts";
 import { neededMembers, whyRemovalIsUnsafe } from "../../model/safe-copies.ts";
 import { deletesClaim } from "./remove-member.ts";
@@ -132,11 +133,22 @@ export function planScaling(view: ClusterView): Action | null {
   const { spec, journal } = view;
   // Zero replicas mean hibernation, which `hibernation.ts` plans.
   if (spec.replicas === 0 || spec.replicas === journal.size) return null;
-  if (spec.replicas > journal.size) return write(view, { size: journal.size + 1 });
+  if (spec.replicas > journal.size)
+    return (
+      (isInService(view) ? awaitComparison(view) : null) ?? write(view, { size: journal.size + 1 })
+    );
   const highestSlot = view.slots.find(({ ordinal }) => ordinal === journal.size - 1);
   if (highestSlot === undefined || mustStay(view, highestSlot)) return null;
   const isVoter = highestSlot.member?.isLearner === false;
   return (isVoter ? awaitComparison(view) : null) ?? beginRemoval(view, highestSlot);
+}
+
+/**
+ * Whether a scale-out can wait for a comparison, so that new members do not copy a wrong leader. It cannot if it makes up for a
+ * missing member. A cluster that is still growing after its bootstrap, a restore, or a recovery has not been compared yet.
+ */
+function isInService(view: ClusterView): boolean {
+  return lastComparison(view) !== null && healthyVoters(view) === view.journal.size;
 }
 
 /** Whether the slot with the highest ordinal must stay for now, although there are more pods than the spec asks for. */

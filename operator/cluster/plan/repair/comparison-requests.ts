@@ -1,6 +1,7 @@
 /**
- * Asks for comparisons that do not wait for the daily one: after a backup or the archiver has seen members differ, and before a
- * member that works gives up its copy of the data. A request is a field of the journal, which `comparison.ts` serves and clears.
+ * Asks for comparisons that do not wait for the daily one: after a backup or the archiver has seen members differ, before a
+ * scale-out, and before a member that works gives up its copy of the data. A request is a field of the journal, which
+ * `comparison.ts` serves and clears.
  */
 import { hasTrait } from "../../../api/operations.ts";
 import { digestOf } from "../../../base/digest.ts";
@@ -49,7 +50,7 @@ export function planReportedComparison(view: ClusterView): Action | null {
 }
 
 /**
- * Returns what must happen before a move, a scale-in, or the replacement of a member that works. Returns null if the running
+ * Returns what must happen before a move, scaling, or the replacement of a member that works. Returns null if the running
  * members have just agreed. Without this, the leader's data would replace the others' even if only the leader is wrong.
  */
 export function awaitComparison(view: ClusterView): Action | null {
@@ -62,7 +63,7 @@ export function awaitComparison(view: ClusterView): Action | null {
   const why = observed.hashTrouble === undefined ? "" : `: ${observed.hashTrouble.why}`;
   return (
     overdueComparisonWait(view) ??
-    wait("AwaitHashes", `the members' data is being compared before a member leaves${why}`)
+    wait("AwaitHashes", `the members' data is being compared before a member leaves or joins${why}`)
   );
 }
 
@@ -99,7 +100,7 @@ export function overdueComparisonWait(view: ClusterView): Wait | null {
       : `the members' data cannot be compared: ${hashTrouble.why}`,
     damaged !== undefined &&
       `If the volume of ${damaged.name} is damaged, run ${inNamespace(view, REMEDIES.replaceMember(name, damaged.name))}`,
-    `Meanwhile, the operator removes no member that works. To release this hold, run ${release}`,
+    `Meanwhile, the operator removes no member that works, and does not scale out. To release this hold, run ${release}`,
   ];
   return stalled("ComparisonFailed", sentences.filter((each) => each !== false).join(". "));
 }
