@@ -3,11 +3,17 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { QuorateBackup } from "../../../operator/api/gen/types.ts";
 import { reconcileBackup } from "../../../operator/backup/reconcile-backup.ts";
-import { PERSISTENT_VOLUME_CLAIM, QUORATE_BACKUP } from "../../../operator/kube/resources.ts";
+import {
+  CONFIG_MAP,
+  PERSISTENT_VOLUME_CLAIM,
+  QUORATE_BACKUP,
+  QUORATE_CLUSTER,
+} from "../../../operator/kube/resources.ts";
 import { sleep } from "../../../src/process/time.ts";
 import { IMAGE } from "./backup-sandbox.ts";
 import { emptyDisk } from "./consensus.ts";
 import { releaseAsTold } from "./decider.ts";
+import { ModelAdmin } from "./model-admin.ts";
 import { at, claimUidOf, diskOf } from "./problems.ts";
 import type { Sandbox } from "./sandbox.ts";
 import { MINUTE, conditionOf, idOf, lineageOf, settled, voters } from "./settled.ts";
@@ -69,19 +75,148 @@ function failHashesOf(sandbox: Sandbox, pod: string): void {
   };
 }
 
+function slowHashes(sandbox: Sandbox, ms: number): void {
+  sandbox.onCall = async (call, when) => {
+    if (call.startsWith("hash ") && when === "before") await sleep(sandbox.time, ms);
+  };
+}
+
+async function outvote(sandbox: Sandbox, pod: string): Promise<void> {
+  spoilLeader(sandbox, pod);
+  sandbox.clockAheadMs = DAY_MS;
+  await says(
+    sandbox,
+    new RegExp(`^MembersDiffer: the claim data-${pod} .* has fenced that member`),
+  );
+  sandbox.clockAheadMs = 0;
+  await sandbox.time.run(2 * MINUTE);
+}
+
+function markOf({ api }: Sandbox, pod: string): string | undefined {
+  const claim = api.store.get(PERSISTENT_VOLUME_CLAIM, at(`data-${pod}`));
+  return claim?.metadata.annotations?.["quorate.io/outvoted"];
+}
+
+async function mark(sandbox: Sandbox, pod: string, text: string | undefined): Promise<void> {
+  const change = { metadata: { annotations: { "quorate.io/outvoted": text } } };
+  const { kube } = sandbox.reconciler();
+  const patched = kube.mergePatch(PERSISTENT_VOLUME_CLAIM, at(`data-${pod}`), change);
+  await sandbox.time.run(1_000);
+  await patched;
+}
+
+async function createAgain(sandbox: Sandbox, meanwhile?: () => Promise<void>): Promise<void> {
+  sandbox.api.store.delete(QUORATE_CLUSTER, at("kv"));
+  await sandbox.time.run(2 * MINUTE);
+  await meanwhile?.();
+  sandbox.create({});
+}
+
 describe("a member that the daily comparison outvotes", () => {
   it("is fenced without an alarm, and stays so if another member fails", async () => {
     await settled(1, async (sandbox) => {
       const before = claims(sandbox);
-      spoilLeader(sandbox, "kv-2");
-      sandbox.clockAheadMs = DAY_MS;
-      await says(sandbox, /^MembersDiffer: the claim data-kv-2 .* has fenced that member/);
-      sandbox.clockAheadMs = 0;
-      await sandbox.time.run(2 * MINUTE);
+      await outvote(sandbox, "kv-2");
       assert.deepEqual([sandbox.world.alarms.size, sandbox.condition("Available")], [0, "True"]);
       sandbox.world.cut.add("kv-1");
       await sandbox.time.run(30 * MINUTE);
       assert.deepEqual([fenced(sandbox), claims(sandbox)], [["kv-2"], before]);
+    });
+  });
+
+  const journalLosses: Readonly<Record<string, (sandbox: Sandbox) => unknown>> = {
+    "the journal is deleted": ({ api }) => api.store.delete(CONFIG_MAP, at("kv-journal")),
+    "the cluster is created again": (sandbox) => createAgain(sandbox),
+  };
+  for (const [what, lose] of Object.entries(journalLosses))
+    it(`stays fenced if ${what}, and can be replaced`, async () => {
+      await settled(12, async (sandbox) => {
+        await outvote(sandbox, "kv-2");
+        await lose(sandbox);
+        for (let second = 0; second < 180; second++) {
+          await sandbox.time.run(1_000);
+          if (sandbox.journal !== null) assert.deepEqual(fenced(sandbox), ["kv-2"]);
+        }
+        assert.match(conditionOf(sandbox, "Stalled"), /data-kv-2 .* has fenced that member/);
+        sandbox.task("out", { replaceMember: { member: "kv-2" } });
+        await completes(sandbox, "out");
+        await sandbox.time.until("it is whole", 10 * MINUTE, () => sandbox.isSettled(3));
+      });
+    });
+
+  it("is fenced if its claim is a copy that the journal does not know", async () => {
+    await settled(13, async (sandbox) => {
+      const original = { claimUid: "original", clusterId: sandbox.journal?.clusterId };
+      await mark(sandbox, "kv-2", JSON.stringify(original));
+      await says(sandbox, /data-kv-2 .* has fenced that member/);
+    });
+  });
+
+  it("serves after a recovery from it, even if an earlier operator has left the annotation", async () => {
+    await settled(14, async (sandbox) => {
+      await outvote(sandbox, "kv-2");
+      const stale = markOf(sandbox, "kv-2");
+      assert.notEqual(stale, undefined);
+      sandbox.task("keep", { recoverQuorum: { survivor: "kv-2", acknowledgeDataLoss: true } });
+      await completes(sandbox, "keep");
+      await sandbox.time.until("it is whole", 10 * MINUTE, () => sandbox.isSettled(3));
+      assert.equal(markOf(sandbox, "kv-2"), undefined);
+      await createAgain(sandbox, () => mark(sandbox, "kv-2", stale));
+      await sandbox.time.until("it is back", 10 * MINUTE, () => sandbox.isSettled(3));
+      assert.deepEqual([fenced(sandbox), markOf(sandbox, "kv-2")], [[], undefined]);
+    });
+  });
+
+  it("is not the first survivor that the status offers without a quorum", async () => {
+    await settled(15, async (sandbox) => {
+      await outvote(sandbox, "kv-0");
+      sandbox.world.disks.set(claimUidOf(sandbox, "kv-1"), emptyDisk());
+      sandbox.world.stop("kv-1");
+      await sandbox.time.run(10 * MINUTE);
+      for (const type of ["Ready", "Stalled"])
+        assert.equal(/--survivor (\S+)/.exec(conditionOf(sandbox, type))?.[1], "kv-2");
+      const outvoted = sandbox.cluster.status?.members?.map((member) => member.outvoted);
+      assert.deepEqual(outvoted, [true, undefined, undefined]);
+    });
+  });
+});
+
+describe("a requested comparison", () => {
+  it("finishes although a member lags briefly every minute", async (t) => {
+    await settled(5, async (sandbox) => {
+      const status = Reflect.get(ModelAdmin.prototype, "status");
+      lineageOf(sandbox).leader = idOf(sandbox, "kv-0");
+      t.mock.method(ModelAdmin.prototype, "status", async function (this: ModelAdmin, pod: string) {
+        const state = await status.call(this, pod);
+        const lags = pod === "kv-1" && sandbox.time.wall() % MINUTE < 3_000;
+        return lags ? { ...state, appliedIndex: state.appliedIndex - 1_500 } : state;
+      });
+      slowHashes(sandbox, 2 * MINUTE);
+      sandbox.edit({ replicas: 1 });
+      await sandbox.time.until("a member has left", 8 * MINUTE, () => voters(sandbox) < 3);
+    });
+  });
+
+  it("is reported if it takes too long without an error, and can be released", async () => {
+    await settled(16, async (sandbox) => {
+      slowHashes(sandbox, 60 * MINUTE);
+      sandbox.edit({ replicas: 1 });
+      await says(sandbox, /^ComparisonFailed: .*longer than expected/);
+      assert.ok(releaseAsTold(sandbox));
+      await sandbox.time.until("a member has left", 5 * MINUTE, () => voters(sandbox) < 3);
+    });
+  });
+
+  it("gets more time for a large store", async (t) => {
+    await settled(17, async (sandbox) => {
+      const status = Reflect.get(ModelAdmin.prototype, "status");
+      t.mock.method(ModelAdmin.prototype, "status", async function (this: ModelAdmin, pod: string) {
+        return { ...(await status.call(this, pod)), dbSize: 2e9 };
+      });
+      slowHashes(sandbox, 13 * MINUTE);
+      sandbox.edit({ replicas: 1 });
+      await sandbox.time.run(12 * MINUTE);
+      assert.doesNotMatch(conditionOf(sandbox, "Stalled"), /ComparisonFailed/);
     });
   });
 });
@@ -137,6 +272,7 @@ describe("a wrong leader", () => {
   const losses: Readonly<Record<string, (sandbox: Sandbox) => unknown>> = {
     "a move": move,
     "a scale-in": (sandbox) => sandbox.edit({ replicas: 1 }),
+    "a scale-out": (sandbox) => sandbox.edit({ replicas: 5 }),
     "a replacement": (sandbox) => sandbox.task("out", { replaceMember: { member: "kv-1" } }),
     "the replacement of a deleted claim": ({ api }) =>
       api.store.delete(PERSISTENT_VOLUME_CLAIM, at("data-kv-1")),
@@ -175,6 +311,20 @@ describe("a wrong leader", () => {
       sandbox.task("out", { replaceMember: { member: "kv-2" } });
       await completes(sandbox, "move");
       assert.ok(!lineageOf(sandbox).seats.some(({ id }) => sandbox.world.odd.has(id)));
+    });
+  });
+
+  it("fails a move in a split, with the reason, so that later tasks run", async () => {
+    await settled(5, async (sandbox) => {
+      spoilLeader(sandbox, "kv-0");
+      diskOf(sandbox, "kv-2").snapshots = 7;
+      move(sandbox);
+      await sandbox.time.run(MINUTE);
+      sandbox.task("lead", { moveLeader: { to: "kv-1" } });
+      await completes(sandbox, "lead");
+      const { phase, message = "" } = sandbox.taskStatus("move") ?? {};
+      assert.equal(phase, "Failed");
+      assert.match(message, /^nothing was changed, because the members have different data/);
     });
   });
 

@@ -16,6 +16,7 @@ import type { QuorateTask } from "../../../api/gen/types.ts";
 import { roundedQuantity } from "../../../api/quantity.ts";
 import { type Action, wait } from "../../model/action.ts";
 import { type ClusterView, type MemberSlot, healthyVoters } from "../../model/cluster-view.ts";
+import { holdOf } from "../../model/doubts.ts";
 import type { FinishedOperation, Journal, VolumeMove } from "../../model/journal.ts";
 import { claimName } from "../../model/names.ts";
 import { specOf } from "../../model/observed-state.ts";
@@ -35,7 +36,7 @@ import { isSurge, withSurge } from "../../model/surge.ts";
 import { awaitComparison } from "../repair/comparison-requests.ts";
 import { beginReplacement } from "../repair/member-repair.ts";
 import { blockingAlarms } from "../repair/space-repair.ts";
-import { setAsideText } from "../kept-claims.ts";
+import { mismatchWait, setAsideText } from "../kept-claims.ts";
 import { describePod, unscheduledOf } from "../pod-diagnosis.ts";
 import { TASK_DELETED } from "../restore/restore-cancel.ts";
 import { allowedCrowding, crowdedMoveOf, lessSpreadText } from "./move-spread.ts";
@@ -64,7 +65,8 @@ export function planVolumeMove(view: ClusterView, task: QuorateTask): Action | n
     excessDataText(view) ??
     retainedClaimText(view) ??
     outdatedSetAsideText(view) ??
-    lessSpreadText(view, volumeMove);
+    lessSpreadText(view, volumeMove) ??
+    splitText(view);
   if (failure !== null) return end(view, move, "Failed", `nothing was changed, because ${failure}`);
   const comparison = awaitComparison(view);
   if (comparison !== null) return comparison;
@@ -125,8 +127,11 @@ export function planStrandedJoin(view: ClusterView): Action | null {
 /** The message in the status of the task. */
 export function describeVolumeMove(view: ClusterView): string {
   const obstacle = obstacleOf(view);
-  if (view.journal.volumeMove === undefined)
-    return `waiting for the cluster${obstacle === null ? "" : `: ${obstacle}`}`;
+  if (view.journal.volumeMove === undefined) {
+    const comparison = awaitComparison(view);
+    const why = obstacle ?? (comparison?.kind === "wait" ? comparison.message : null);
+    return `waiting for the cluster${why === null ? "" : `: ${why}`}`;
+  }
   const outdated = namesOf(onOutdatedVolumes(view));
   const surge = surgeSlotOf(view);
   if (surge?.pod != null && surge.member === null && unscheduledOf(surge.pod) !== undefined)
@@ -244,6 +249,11 @@ function excessDataText(view: ClusterView): string | null {
   const data = roundedQuantity(bytes, 2);
   const quota = roundedQuantity(quotaBytes, 2);
   return `the database takes ${data}, which leaves too little room in the new quota of ${quota}: ${REMEDIES.makeDataFit()}`;
+}
+
+/** Returns a message if members that differ hold the move. It must not wait for a person, who may need other tasks to decide. */
+function splitText(view: ClusterView): string | null {
+  return holdOf(view) === null ? null : (mismatchWait(view)?.message ?? null);
 }
 
 /** Returns a message if the move would delete data that is set aside, and otherwise null. */
