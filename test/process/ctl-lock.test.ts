@@ -56,7 +56,8 @@ for (const line of ["etcdctl lock", "quorate lock --stop-on-loss=false"])
   });
 
 it("after a loss, lock sends SIGTERM and then SIGKILL, and fails", async () => {
-  const script = 'trap "echo asked" TERM; echo running; while :; do sleep 0.1; done';
+  // The shell may report that the signal has ended its `sleep`.
+  const script = 'exec 2>&-; trap "echo asked" TERM; echo running; while :; do sleep 0.1; done';
   const command = await displaced("quorate", "lock", "job", "--", "sh", "-c", script);
   const { code, stdout, stderr } = await command.finished;
   assert.match(stderr, /Stopping the program\.\nError: session expired\n$/);
