@@ -6,7 +6,6 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { API_ERRORS } from "../../src/api/api-errors.ts";
 import type { Client, ClientError, Watch } from "../../src/client/client.ts";
 import type { KeptLease } from "../../src/client/lease.ts";
 
@@ -288,8 +287,8 @@ export class Writer implements Disposable {
       return null;
     } catch (error) {
       // Unlike etcd, Quorate never applies a write that it answers with "no space".
-      const { message, outcomeUnknown: mayBeApplied } = error as ClientError;
-      const outcomeUnknown = mayBeApplied && message !== API_ERRORS.noSpace.text;
+      const { outcomeUnknown: mayBeApplied } = error as ClientError;
+      const outcomeUnknown = mayBeApplied && !(error as ClientError).is("noSpace");
       if (!outcomeUnknown) this.#attempts.set(key, { lane, value, outcome: "rejected" });
       this.failures.push({
         text: `${new Date().toISOString()} ${key}: ${String(error)}`,
