@@ -92,12 +92,13 @@ export class StoredBackups {
     const { store } = this.#sandbox.api;
     for (const { metadata } of store.all(QUORATE_BACKUP)) {
       const { name, namespace = "", uid = "" } = metadata;
-      this.mayStay.add(uid);
+      if (metadata.annotations?.[GIVE_UP_ANNOTATION] === undefined) this.mayStay.add(uid);
       if (!names.includes(name)) continue;
       if (givesUp) {
         const patch = { metadata: { annotations: { [GIVE_UP_ANNOTATION]: "true" } } };
         store.mergePatch(QUORATE_BACKUP, { namespace, name }, patch, "person");
         this.#givenUp.add(uid);
+        this.mayStay.delete(uid);
       }
       store.delete(QUORATE_BACKUP, { namespace, name });
     }
