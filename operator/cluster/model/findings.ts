@@ -70,6 +70,8 @@ export interface Comparison {
 
 /** Which members to ask for their hashes. */
 export interface HashOrder {
+  /** Whether all members are at `revision`. */
+  readonly isIdle: boolean;
   /** Changes when earlier hashes no longer answer the question, for example because a member was replaced. */
   readonly key: string;
   /** The names of the members. */

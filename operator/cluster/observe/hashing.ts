@@ -4,6 +4,7 @@
  *
  * This is kept in memory only. An operator that restarts asks again.
  */
+import { NEWEST_REVISION } from "../../../src/backup/transfer/comparison.ts";
 import { backoffMs } from "../../../src/base/backoff.ts";
 import type { Admin, HistoryHash } from "../../members/port.ts";
 import type { HashOrder, HashTrouble, Hashes } from "../model/findings.ts";
@@ -56,10 +57,23 @@ async function attempt(admin: Admin, order: HashOrder, attempts: Attempts): Prom
   else attempts.hashes = result;
 }
 
+/**
+ * Asked for the revision of a compaction, a member answers with a hash that it remembers from before it, as etcd does. That is
+ * not of its present data, and a new member has none. An idle cluster stays at such a revision, so none is named there.
+ */
+async function askHashes(admin: Admin, order: HashOrder): Promise<Hashes | Failure> {
+  const { members, isIdle } = order;
+  const result = await askAt(admin, members, isIdle ? NEWEST_REVISION : order.revision);
+  if ("why" in result) return result;
+  const revisions = new Set(result.values().map(({ revision }) => revision));
+  return revisions.size > 1 ? await askAt(admin, members, Math.min(...revisions)) : result;
+}
+
 /** Asks all members at once, since a compaction between two calls makes their hashes incomparable. Never rejects. */
-async function askHashes(
+async function askAt(
   admin: Admin,
-  { members, revision }: HashOrder,
+  members: readonly string[],
+  revision: number,
 ): Promise<Hashes | Failure> {
   const hashes = new Map<string, HistoryHash>();
   const errors = new Map<string, string>();

@@ -81,6 +81,7 @@ export function hashOrderOf(view: ClusterView): HashOrder | null {
     ? view.slots.filter((slot) => hasDataToCompare(view, slot))
     : runningVoters(view);
   const slots = needsAll ? candidates : caughtUpVoters(view);
+  const revisions = new Set(slots.map(({ state }) => state?.revision ?? 0));
   return {
     key: digestOf([
       journal.clusterId,
@@ -96,7 +97,8 @@ export function hashOrderOf(view: ClusterView): HashOrder | null {
       candidates.map((slot) => [slot.member?.id, claimUidOf(slot)]),
     ]),
     members: slots.map(({ name }) => name),
-    revision: Math.min(...slots.map(({ state }) => state?.revision ?? 0)),
+    revision: Math.min(...revisions),
+    isIdle: revisions.size === 1,
     obstacle: obstacleOf(view, occasion, slots),
     retry: RETRIES[occasion],
   };
