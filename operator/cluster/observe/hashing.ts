@@ -4,9 +4,8 @@
  *
  * This is kept in memory only. An operator that restarts asks again.
  */
-import { NEWEST_REVISION } from "../../../src/backup/transfer/comparison.ts";
 import { backoffMs } from "../../../src/base/backoff.ts";
-import type { Admin, HistoryHash } from "../../members/port.ts";
+import { type Admin, type HistoryHash, NEWEST_REVISION } from "../../members/port.ts";
 import type { HashOrder, HashTrouble, Hashes } from "../model/findings.ts";
 import { type ObservedState, known, unknown } from "../model/observed-state.ts";
 

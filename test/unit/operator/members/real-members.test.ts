@@ -5,6 +5,7 @@ import { mkdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
+import { Hashing } from "../../../../operator/cluster/observe/hashing.ts";
 import type { AdminAccess } from "../../../../operator/members/port.ts";
 import { MemberAdminPool } from "../../../../operator/members/client.ts";
 import { Client } from "../../../../src/client/client.ts";
@@ -66,7 +67,15 @@ describe("the client for members", () => {
         assert.deepEqual(one, { ...other, isWitness: one.isWitness, copyId: one.copyId });
         assert.notEqual(one.copyId, "0");
         assert.deepEqual(await admin.alarms(), []);
+        await admin.compact(revision);
         await admin.defragment("m0");
+        // The members now remember a hash from before that compaction, which must not stand for their data.
+        const order = { key: "", members: ["m0", "m1"], revision, isIdle: true, obstacle: null };
+        const retry = { firstMs: 100, longestMs: 100 };
+        const hashing = new Hashing();
+        const read = () => hashing.read(admin, { ...order, retry }, Date.now()).hashes;
+        await until("the members have their hashes", 30_000, () => read().known);
+        assert.equal(read().value.get("m0").compactRevision, revision);
 
         // Members refuse a removal until they have been connected for five seconds, since it could cost the quorum.
         await until("m1 is removed", 20_000, async () => {
