@@ -142,7 +142,10 @@ export class StoredBackups {
     const found = this.#stored.get(uid);
     if (found !== undefined) return found.result;
     const { world } = this.#sandbox;
-    const lineage = [...world.lineages.values()].find(({ leader }) => leader !== null);
+    // If all members have just been killed, the leader stays on record until the next tick.
+    const lineage = [...world.lineages.values()].find(
+      (each) => each.leader !== null && world.running(each).length > 0,
+    );
     if (lineage === undefined)
       return { kind: "failure", reason: "ClusterUnavailable", message: "no member has a leader" };
     if (!this.#reaches(job, lineage)) {
