@@ -427,7 +427,6 @@ function buildListeners(parts: ClientListenerParts): ClientListeners {
     ...shared,
     observer,
     onTurn: (connection, step) => systemScheduler.onTurn(connection, step),
-    networkThreads: config.networkThreads,
   });
   const httpOnly = new GrpcServer({
     router: new Map(),

@@ -11,7 +11,6 @@ export const MEMBER_SCRIPTS: Readonly<Record<string, string>> = {
   "log-writer-thread": "node/storage/log-writer-thread",
   "sha256-thread": "node/runtime/sha256-thread",
   "value-thread": "node/console/value-thread",
-  "network-thread": "src/grpc/threads/network-thread",
 };
 
 /** The dependencies in package.json. */

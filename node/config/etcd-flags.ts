@@ -1,4 +1,4 @@
-/** Flags and keys of etcd 3.5, 3.6 and 3.7 that have no effect on a Quorate member. */
+/** Flags and keys that have no effect on a Quorate member. Nearly all are those of etcd 3.5, 3.6 and 3.7. */
 import { boolean, duration, type Flag, integer, text } from "../../src/process/flag.ts";
 
 // One flag of each type, without a default or a help text. The type decides which values are accepted.
@@ -43,6 +43,8 @@ export const UNUSED_FLAGS = {
   // Discovery retries without a limit, and its client checks its connections itself.
   ...ignored(TEXT, "discovery-proxy", "discovery-fallback"),
   ...ignored(DURATION, "discovery-keepalive-time", "discovery-keepalive-timeout"),
+  // Flags of Quorate 0.5, which users have in unit files and in `server.extraArgs`.
+  "network-threads": text("auto", ""),
 };
 
 /** The flag that a user probably means by one of the `UNUSED_FLAGS`. */

@@ -26,12 +26,3 @@ export function logOutputs(given: readonly string[]): readonly string[] {
   );
   return outputs.length === 0 ? ["default"] : [...new Set(outputs)];
 }
-
-/** Parses --network-threads. `auto` means 0: no extra thread handles the connections of clients. */
-export function networkThreads(text: string): number {
-  if (text === "auto" || text === "") return 0;
-  if (!/^\d{1,3}$/.test(text)) {
-    throwConfigError(`--network-threads=${text} must be auto or a number of threads, such as 2`);
-  }
-  return Number(text);
-}

@@ -26,7 +26,7 @@ import {
 } from "../../src/process/flag.ts";
 import { UNUSED_FLAGS } from "./etcd-flags.ts";
 import { free, type MemberFlag, owned } from "./flag.ts";
-import { logLevel, logOutputs, networkThreads } from "./flag-values.ts";
+import { logLevel, logOutputs } from "./flag-values.ts";
 import { GATE_FLAGS } from "./gate-flags.ts";
 import { prefixLimits } from "./prefix-limits.ts";
 import { peerUrls, asPlainUrls, urls, asWrittenUrls } from "./urls.ts";
@@ -287,10 +287,6 @@ const BUDGETS = {
   ),
   "watch-stream-bytes": free(integer(MIB, "maximum size of the events that are queued on a watch stream", { min: 64 * KIB })),
   "wal-segment-bytes": free(integer(64 * MIB, "maximum size of a write-ahead log file", { min: 4 * MIB }), "walSegmentBytes"),
-  "network-threads": free(
-    map(text("auto", "number of threads that handle the connections of clients; auto means none"), networkThreads),
-    "networkThreads",
-  ),
 };
 
 const INTEGRITY = {

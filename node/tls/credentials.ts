@@ -13,7 +13,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { dialHost, withoutPort } from "../../src/base/urls.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
-import { type SecureSocket, SENT_NOTHING, type TlsListenerOptions } from "../../src/grpc/tls.ts";
+import { SENT_NOTHING, type TlsListenerOptions } from "../../src/grpc/tls.ts";
 import { findRejection } from "../../src/x509/chain.ts";
 import { findNameError } from "../../src/x509/hosts.ts";
 import { findReasonToKeep } from "./advertised-hosts.ts";
@@ -163,7 +163,7 @@ export class Credentials {
     };
   }
 
-  #checkClient(socket: SecureSocket, askToLeave: AskToLeave): ReturnType<typeof checkClient> {
+  #checkClient(socket: TLSSocket, askToLeave: AskToLeave): ReturnType<typeof checkClient> {
     const leaf = socket.getPeerCertificate(true);
     // Tracking begins before the check ends, because a reload may come while the check waits for DNS.
     this.#connections.add(socket, leaf, askToLeave);

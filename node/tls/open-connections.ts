@@ -4,10 +4,9 @@
  * certificate. A client can then finish its calls, and a peer replaces the connection without losing a message
  * (`node/peer/link.ts`).
  */
-import type { PeerCertificate } from "node:tls";
+import type { PeerCertificate, TLSSocket } from "node:tls";
 import type { Logger } from "../../src/base/ports.ts";
 import { addressOf } from "../../src/grpc/peer.ts";
-import type { SecureSocket } from "../../src/grpc/tls.ts";
 import type { TlsSettings } from "../config/tls.ts";
 import { CA_REMOVED } from "./certificate-checks.ts";
 import { LogLimit } from "./log-limit.ts";
@@ -18,7 +17,7 @@ const GRACE_MS = 3_000;
 const GRACE_STEPS = 10;
 
 /** Begins an orderly end of the connection. */
-export type AskToLeave = (socket: SecureSocket) => void;
+export type AskToLeave = (socket: TLSSocket) => void;
 
 interface Tracked {
   /** The other end's certificate, with its chain. */
@@ -31,9 +30,9 @@ export class OpenConnections {
   readonly #logger: Logger;
   /** Separate from the limit for rejections, which the clients that were closed use up when they reconnect. */
   readonly #logLimit: LogLimit = new LogLimit();
-  readonly #tracked = new Map<SecureSocket, Tracked>();
+  readonly #tracked = new Map<TLSSocket, Tracked>();
   /** The listener for `close`, which all sockets share. */
-  readonly #forget: (this: SecureSocket) => void;
+  readonly #forget: (this: TLSSocket) => void;
 
   constructor(side: TlsSettings["side"], logger: Logger) {
     this.#side = side;
@@ -45,7 +44,7 @@ export class OpenConnections {
   }
 
   /** Tracks the socket until it closes. */
-  add(socket: SecureSocket, leaf: PeerCertificate, askToLeave: AskToLeave): void {
+  add(socket: TLSSocket, leaf: PeerCertificate, askToLeave: AskToLeave): void {
     if (socket.destroyed) return;
     this.#tracked.set(socket, { leaf, askToLeave });
     socket.on("close", this.#forget);
@@ -70,7 +69,7 @@ export class OpenConnections {
   }
 }
 
-function destroyAfterGrace(socket: SecureSocket): void {
+function destroyAfterGrace(socket: TLSSocket): void {
   let stepsLeft = GRACE_STEPS;
   const timer = setInterval(() => {
     if (--stepsLeft === 0) socket.destroy();

@@ -1,7 +1,4 @@
-/**
- * Opens the server's listeners. Normally the main thread accepts connections. A member can instead use network threads, which are
- * worker threads that handle sockets and TLS. Each of them has its own listener on the same port, by `reusePort`.
- */
+/** Opens the server's listeners. Several of them can share a port, by `reusePort`. */
 import { createServer, type Server } from "node:net";
 
 /** Without `host`, all addresses of the machine: IPv4, and IPv6 if there is any. */
@@ -18,7 +15,7 @@ export type ListenAddress = TcpAddress | { readonly path: string };
 const BACKLOG = 65_535;
 /**
  * The pause between two attempts to take the lock of a port (`lockPort`), and the number of attempts. Another member on this
- * machine may hold that lock until its network threads have started.
+ * machine may hold that lock until its listeners are open.
  */
 const LOCK_RETRY_MS = 20;
 const LOCK_ATTEMPTS = 500;
@@ -70,7 +67,7 @@ export async function listenShared(
     const placeholderPort = await listenOn(placeholder, at, "reusePort").catch(() => null);
     if (placeholderPort === null) return null;
     // A configured port is released now, because clients know it and would connect to the placeholder. A port that the kernel
-    // chose stays reserved, or the kernel could give it to another process while the threads start.
+    // chose stays reserved, or the kernel could give it to another process before the listeners are open.
     if (wanted.port !== 0) placeholder.close();
     await listen(at);
     return at.port;

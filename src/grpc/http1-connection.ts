@@ -3,9 +3,10 @@
  * together, and a close that waits for pending replies.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import type { MemoryAccount } from "../base/memory-account.ts";
 import type { Crowding } from "./crowding.ts";
-import { addressOf, type ServerSocket } from "./peer.ts";
+import { addressOf } from "./peer.ts";
 import { fitsLastLimit } from "./receive/intake.ts";
 import { UnsentShare } from "./send/unsent-share.ts";
 
@@ -20,7 +21,7 @@ interface Accounts {
 
 export class Http1Connection {
   readonly unsent: UnsentShare;
-  readonly #socket: ServerSocket;
+  readonly #socket: Socket;
   readonly #requests: MemoryAccount;
   readonly #openedAtMs: number = performance.now();
   #heldBytes = 0;
@@ -35,7 +36,7 @@ export class Http1Connection {
   #stall: { readonly sinceMs: number; readonly bytes: number } | null = null;
 
   /** Call this after node:http got the socket, so that its parser sees each chunk first. */
-  constructor(socket: ServerSocket, { requests, unsent }: Accounts, crowding: Crowding) {
+  constructor(socket: Socket, { requests, unsent }: Accounts, crowding: Crowding) {
     this.unsent = new UnsentShare(unsent, { remoteAddress: addressOf(socket) }, socket);
     this.#socket = socket;
     this.#requests = requests;

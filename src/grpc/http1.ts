@@ -3,9 +3,10 @@
  * HTTP/1.1 to `accept`. node:http then parses their requests.
  */
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import type { MemoryAccount } from "../base/memory-account.ts";
 import type { Crowding } from "./crowding.ts";
-import { addressOf, certificateOf, isSecure, type ServerSocket } from "./peer.ts";
+import { addressOf, certificateOf, isSecure } from "./peer.ts";
 import { FAILED, NOT_FOUND, TOO_LARGE } from "./http-exchange.ts";
 import { Http1Connection } from "./http1-connection.ts";
 import { Http1Stream } from "./http1-stream.ts";
@@ -33,7 +34,7 @@ const ABSOLUTE_FORM = /^https?:\/\/(?:[^/?]*@)?([^/?]*)\/?/i;
 export class Http1 {
   readonly #options: Http1Options;
   readonly #server: Server;
-  readonly #connections: Map<ServerSocket, Http1Connection> = new Map();
+  readonly #connections: Map<Socket, Http1Connection> = new Map();
 
   constructor(options: Http1Options) {
     this.#options = options;
@@ -64,7 +65,7 @@ export class Http1 {
   }
 
   /** Serves a socket. `first` are the bytes that were read to detect the protocol. */
-  accept(socket: ServerSocket, first: Buffer | null): void {
+  accept(socket: Socket, first: Buffer | null): void {
     socket.pause();
     if (first !== null && first.length > 0) socket.unshift(first);
     this.#server.emit("connection", socket);

@@ -2,18 +2,11 @@
  * Tells the server who is at the other end of a connection: its address and its certificate. As in gRPC, a peer is any client of
  * the server, and not only another member.
  */
-import type { Duplex } from "node:stream";
+import type { Socket } from "node:net";
 import { type PeerCertificate, TLSSocket } from "node:tls";
 import type { OnTurnedAway } from "./service.ts";
-import { ThreadSocket } from "./threads/thread-socket.ts";
 
-/** The socket of a connection, which belongs to the event loop or to a network thread. */
-export interface ServerSocket extends Duplex {
-  readonly remoteAddress?: string | undefined;
-  readonly remotePort?: number | undefined;
-  /** Closes the connection once everything was sent. */
-  destroySoon(): void;
-}
+export type ServerSocket = Socket;
 
 /** The address without the prefix that IPv4 addresses have on a listener for IPv4 and IPv6. */
 export function plainAddress(address: string): string {
@@ -21,7 +14,7 @@ export function plainAddress(address: string): string {
 }
 
 /** `host:port` of the other end, with IPv6 addresses in brackets. */
-export function addressOf(socket: Pick<ServerSocket, "remoteAddress" | "remotePort">): string {
+export function addressOf(socket: Socket): string {
   const address = plainAddress(socket.remoteAddress ?? "");
   return `${address.includes(":") ? `[${address}]` : address}:${socket.remotePort ?? 0}`;
 }
@@ -31,19 +24,18 @@ export function unknownCaller(remoteAddress: string): Parameters<OnTurnedAway>[0
   return { remoteAddress, path: "", header: () => undefined };
 }
 
-export function isSecure(socket: ServerSocket): boolean {
-  return socket instanceof TLSSocket || (socket instanceof ThreadSocket && socket.tls !== null);
+export function isSecure(socket: Socket): boolean {
+  return socket instanceof TLSSocket;
 }
 
-const certificates = new WeakMap<ServerSocket, PeerCertificate>();
+const certificates = new WeakMap<Socket, PeerCertificate>();
 
 /**
  * The verified certificate of the client; null if it showed none. Decoded once for each connection. If the subject has
  * several common names, `CN` is the last one, as in Go.
  */
-export function certificateOf(socket: ServerSocket): PeerCertificate | null {
-  if (!(socket instanceof TLSSocket || socket instanceof ThreadSocket) || !socket.authorized)
-    return null;
+export function certificateOf(socket: Socket): PeerCertificate | null {
+  if (!(socket instanceof TLSSocket) || !socket.authorized) return null;
   const known = certificates.get(socket);
   if (known !== undefined) return known;
   // Null once the socket is destroyed.

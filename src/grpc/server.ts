@@ -1,14 +1,11 @@
 /**
  * The server: accepts connections, detects TLS, HTTP/2 and HTTP/1.1, and passes each connection to the code for its protocol.
  *
- * The sockets belong either to the main thread ("the event loop") or to optional network threads, which also do the TLS
- * handshakes. For a socket of a network thread, the event loop gets a `ThreadSocket` as a stand-in.
- *
- * A new connection goes through these steps. A network thread does the first two itself, and then calls `onSocket`.
+ * A new connection goes through these steps:
  * 1. It is counted, or closed if there are too many (`#acceptSocket`).
  * 2. On a TLS port, it waits in a `HandshakeQueue` for its handshake. If the port also accepts plaintext, `#detectTls` first
  *    looks at the client's first bytes.
- * 3. After a handshake, `admitClient` checks the client's certificate.
+ * 3. After a handshake, `createTlsListener` checks the client's certificate.
  * 4. The protocol is the one that the handshake has negotiated (`#serveSecure`), or else is told from the first bytes
  *    (`#detectHttp`).
  * 5. HTTP/2 gets a `Connection` (`#serveHttp2`), and HTTP/1.1 goes to `Http1`.
@@ -32,15 +29,11 @@ import { streamsMaxOf } from "./limits.ts";
 import { decryptInPlace, readInPlace } from "./receive/in-place.ts";
 import { HTTP_METHODS } from "./node-http.ts";
 import { closeAfter, detectTls, TLS_HANDSHAKE } from "./detect-tls.ts";
-import { addressOf, type ServerSocket, unknownCaller } from "./peer.ts";
+import { addressOf, unknownCaller } from "./peer.ts";
 import { keepAlive } from "./tcp-keepalive.ts";
-import type { NetworkThreads } from "./threads/network-threads.ts";
-import { ThreadSocket } from "./threads/thread-socket.ts";
 import {
-  admitClient,
   createTlsListener,
   HandshakeQueue,
-  type SecureSocket,
   setCertificates,
   type TlsListenerOptions,
 } from "./tls.ts";
@@ -63,9 +56,7 @@ const CLOSED_TRAFFIC_MAX = 2_000;
 const LISTENERS_PER_ADDRESS = 8;
 
 export interface GrpcServerOptions extends EngineOptions {
-  /** How many threads accept TCP connections and read and write their sockets. With 0, the event loop does that itself. */
-  readonly networkThreads?: number;
-  /** Whether many clients may connect at once. The event loop then has several listeners, and reads TLS in slices. */
+  /** Whether many clients may connect at once. The server then has several listeners, and reads TLS in slices. */
   readonly manyClients?: boolean;
   /** Called with the client's address when its connection has closed, unless the server is shutting down. */
   readonly onDisconnected?: (remoteAddress: string) => void;
@@ -83,14 +74,12 @@ export class GrpcServer {
    * All open sockets, each with a function to call when it closes, or null. Only a plaintext connection to a TLS port has such a
    * function, which the listener's option `onPlaintext` has returned.
    */
-  readonly #sockets: Map<ServerSocket, (() => void) | null> = new Map();
+  readonly #sockets: Map<Socket, (() => void) | null> = new Map();
   readonly #listeners: (TcpServer | TlsServer)[] = [];
   readonly #tlsListeners: TlsServer[] = [];
   readonly #handshakeQueues: HandshakeQueue[] = [];
-  readonly #threadCount: number;
   readonly #hasManyClients: boolean;
   readonly #onDisconnected: GrpcServerOptions["onDisconnected"];
-  #threads: NetworkThreads | null = null;
   #sweeper: NodeJS.Timeout | null = null;
   /** Set by both `drain` and `close`. From then on, new connections are rejected. */
   #draining = false;
@@ -101,7 +90,6 @@ export class GrpcServer {
 
   constructor(options: GrpcServerOptions) {
     this.#engine = new Engine(options);
-    this.#threadCount = options.networkThreads ?? 0;
     this.#hasManyClients = options.manyClients === true;
     this.#onDisconnected = options.onDisconnected;
     this.counters = this.#engine.counters;
@@ -127,11 +115,7 @@ export class GrpcServer {
    * a Unix socket.
    */
   async listen(at: ListenAddress, tls: TlsListenerOptions | null): Promise<{ port: number }> {
-    const portOnThreads =
-      this.#threadCount > 0 && "port" in at
-        ? await this.#listenOnThreads(await this.#openThreads(), at, tls)
-        : null;
-    const port = portOnThreads ?? (await this.#listenOnLoop(at, tls));
+    const port = await this.#openListeners(at, tls);
     this.#startSweeper();
     return { port };
   }
@@ -173,11 +157,10 @@ export class GrpcServer {
   /** Uses new certificates for all further handshakes. */
   setSecureContext(context: SecureContextOptions): void {
     for (const listener of this.#tlsListeners) setCertificates(listener, context);
-    this.#threads?.setCertificates(context);
   }
 
   /** Asks the HTTP/2 client of a TLS socket to leave. Its open calls continue. */
-  drainConnection(socket: SecureSocket): void {
+  drainConnection(socket: TLSSocket): void {
     for (const connection of this.#connections) if (connection.uses(socket)) connection.drain();
   }
 
@@ -186,7 +169,6 @@ export class GrpcServer {
     if (!this.#draining) {
       this.#draining = true;
       for (const listener of this.#listeners) listener.close();
-      this.#threads?.closeListeners();
       this.#http1.drain();
       for (const connection of this.#connections) connection.drain();
       this.flush();
@@ -211,7 +193,6 @@ export class GrpcServer {
     await this.#allClosed(null);
     // Runs the last `onClose` callbacks.
     this.flush();
-    await this.#threads?.stop();
   }
 
   /** Resolves when no socket is open, or after `timeoutMs`. */
@@ -225,7 +206,7 @@ export class GrpcServer {
     this.#onAllClosed.delete(resolve);
   }
 
-  async #listenOnLoop(wanted: ListenAddress, tls: TlsListenerOptions | null): Promise<number> {
+  async #openListeners(wanted: ListenAddress, tls: TlsListenerOptions | null): Promise<number> {
     const create = tls === null ? () => this.#createPlainListener() : this.#tlsListenerFactory(tls);
     const add = async (at: ListenAddress, mode: ListenMode): Promise<number> => {
       const listener = create();
@@ -267,61 +248,10 @@ export class GrpcServer {
       });
   }
 
-  async #openThreads(): Promise<NetworkThreads> {
-    if (this.#threads !== null) return this.#threads;
-    const { NetworkThreads: Threads } = await import("./threads/network-threads.ts");
-    const { limits, options, counters } = this.#engine;
-    this.#threads = new Threads({
-      count: this.#threadCount,
-      limits,
-      onAccepted: () => {
-        counters.connections++;
-        counters.connectionsAccepted++;
-      },
-      onReleased: (count) => (counters.connections -= count),
-      onRefused: () => counters.connectionsRefused++,
-      onError: (error) => options.onError(error, "network thread"),
-    });
-    return this.#threads;
-  }
-
-  #serveSecure(socket: TLSSocket | ThreadSocket): void {
+  #serveSecure(socket: TLSSocket): void {
     if (socket.alpnProtocol === "h2") this.#serveHttp2(socket, null);
     else if (socket.alpnProtocol === "http/1.1") this.#http1.accept(socket, null);
     else this.#detectHttp(socket, this.#startDeadline(socket));
-  }
-
-  /** Listens with the network threads. Resolves with null if the system does not allow that. */
-  async #listenOnThreads(
-    threads: NetworkThreads,
-    at: TcpAddress,
-    tls: TlsListenerOptions | null,
-  ): Promise<number | null> {
-    const reject = (socket: ThreadSocket, reason: string): void => {
-      tls?.onRejected?.(addressOf(socket), reason);
-      socket.destroy();
-    };
-    return await threads.listen(at, {
-      tls,
-      onRejected: (address, reason) => tls?.onRejected?.(address, reason),
-      onSocket: (socket) => {
-        if (this.#draining) {
-          socket.destroy();
-          return;
-        }
-        // Unlike in `#acceptSocket`, the counters are not updated here: the threads have already reported this socket.
-        const isPlaintext = socket.tls === null;
-        const onSocketClosed = isPlaintext ? (tls?.onPlaintext?.(addressOf(socket)) ?? null) : null;
-        this.#track(socket, onSocketClosed);
-        if (tls === null || isPlaintext)
-          this.#detectHttp(socket, this.#startDeadline(socket, socket.waitedMs));
-        else {
-          const { handshakeTimeoutMs } = this.#engine.limits;
-          const serveIt = (admitted: ThreadSocket): void => this.#serveSecure(admitted);
-          admitClient(tls, handshakeTimeoutMs, socket, serveIt, reject);
-        }
-      },
-    });
   }
 
   /** On a port that accepts both TLS and plaintext, tells the two apart by the client's first bytes. */
@@ -338,13 +268,9 @@ export class GrpcServer {
     });
   }
 
-  /**
-   * Closes `socket` after the handshake timeout, unless the returned function is called before. `waitedMs` is the part of that
-   * timeout that has already passed in a network thread.
-   */
-  #startDeadline(socket: ServerSocket, waitedMs: number = 0): () => void {
-    const leftMs = Math.max(0, this.#engine.limits.handshakeTimeoutMs - waitedMs);
-    return closeAfter(socket, leftMs, this.#crowding);
+  /** Closes `socket` after the handshake timeout, unless the returned function is called before. */
+  #startDeadline(socket: Socket): () => void {
+    return closeAfter(socket, this.#engine.limits.handshakeTimeoutMs, this.#crowding);
   }
 
   /** Counts a new socket. Returns false, and closes it, if there are too many or the server is shutting down. */
@@ -364,7 +290,7 @@ export class GrpcServer {
   }
 
   /** Keeps the socket in `#sockets` until it closes, and then calls `onSocketClosed`. */
-  #track(socket: ServerSocket, onSocketClosed: (() => void) | null): void {
+  #track(socket: Socket, onSocketClosed: (() => void) | null): void {
     this.#sockets.set(socket, onSocketClosed);
     socket.on("error", ignore);
     const address = addressOf(socket); // A closed socket no longer knows it.
@@ -372,14 +298,13 @@ export class GrpcServer {
       this.#sockets.get(socket)?.();
       const wasTracked = this.#sockets.delete(socket);
       if (wasTracked && !this.#draining) this.#onDisconnected?.(address);
-      // The sockets of network threads are subtracted in `onReleased`.
-      if (!(socket instanceof ThreadSocket)) this.#engine.counters.connections--;
+      this.#engine.counters.connections--;
       if (this.#sockets.size === 0) for (const resolve of this.#onAllClosed) resolve();
     });
   }
 
   /** Detects HTTP/2 by its preface, and HTTP/1.1 by its method. */
-  #detectHttp(socket: ServerSocket, clearDeadline: () => void): void {
+  #detectHttp(socket: Socket, clearDeadline: () => void): void {
     let seen: Buffer = Buffer.alloc(0);
     const onData = (chunk: Buffer): void => {
       seen = seen.length === 0 ? chunk : Buffer.concat([seen, chunk]);
@@ -407,12 +332,7 @@ export class GrpcServer {
    * Serves HTTP/2. `first` has the bytes that were already read to detect the protocol. Where the socket allows it, further bytes
    * are read "in place": into one reused buffer, instead of a new buffer for each read.
    */
-  #serveHttp2(socket: ServerSocket, first: Buffer | null): void {
-    if (socket instanceof ThreadSocket) {
-      const served = this.#openConnection(socket, first);
-      socket.readInPlace((chunk) => served.receive(chunk));
-      return;
-    }
+  #serveHttp2(socket: Socket, first: Buffer | null): void {
     let connection: Connection | null = null;
     const replacement = readInPlace(socket, (chunk) => connection?.receive(chunk));
     // To read in place, a plain socket is replaced by a new socket object for the same connection.
@@ -427,7 +347,7 @@ export class GrpcServer {
       decryptInPlace(socket, (chunk) => connection.receive(chunk), this.#hasManyClients);
   }
 
-  #openConnection(socket: ServerSocket, first: Buffer | null): Connection {
+  #openConnection(socket: Socket, first: Buffer | null): Connection {
     const connection = new Connection(this.#engine, socket, (closed) =>
       this.#onConnectionClosed(closed),
     );

@@ -1,5 +1,5 @@
 /**
- * TLS for the gRPC server's listeners, on the main thread or on a network thread. A new connection goes through these steps:
+ * TLS for the gRPC server's listeners. A new connection goes through these steps:
  *
  * 1. It waits in a `HandshakeQueue`, which then gives it to the TLS server from `createTlsListener` for the handshake.
  * 2. If clients need a certificate, its chain is verified (`takeOverVerification`).
@@ -7,10 +7,8 @@
  */
 import { constants, type X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
-import type { Duplex } from "node:stream";
 import {
   createServer,
-  type DetailedPeerCertificate,
   type SecureContextOptions,
   type Server,
   type TlsOptions,
@@ -22,18 +20,11 @@ import type { Crowding } from "./crowding.ts";
 import { addressOf } from "./peer.ts";
 import { joinLargeWrites } from "./send/joined-writes.ts";
 
-/** A socket after its handshake, of the event loop or of a network thread. */
-export interface SecureSocket extends Duplex {
-  readonly remoteAddress?: string | undefined;
-  readonly remotePort?: number | undefined;
-  getPeerCertificate(detailed: true): DetailedPeerCertificate;
-}
-
 export interface TlsListenerOptions {
   /** Certificate, key, CAs, versions, ciphers, and whether clients must show a certificate. */
   readonly options: TlsOptions;
   /** Called after each handshake. Returns null to accept the client, or the reason against it. The promise must not reject. */
-  readonly checkClient: ((socket: SecureSocket) => string | null | Promise<string | null>) | null;
+  readonly checkClient: ((socket: TLSSocket) => string | null | Promise<string | null>) | null;
   /** Called for failed handshakes and for clients that `checkClient` did not accept. */
   readonly onRejected: ((remoteAddress: string, reason: string) => void) | null;
   /** Also accepts plaintext on the same port, while clients are being moved to TLS. */
@@ -267,12 +258,12 @@ interface SocketInternals {
 }
 
 /** Runs `checkClient` after a handshake, and passes the socket to `onSocket` or to `reject`. */
-export function admitClient<S extends SecureSocket>(
+function admitClient(
   { checkClient }: TlsListenerOptions,
   deadlineMs: number,
-  socket: S,
-  onSocket: (socket: S) => void,
-  reject: (socket: S, reason: string) => void,
+  socket: TLSSocket,
+  onSocket: (socket: TLSSocket) => void,
+  reject: (socket: TLSSocket, reason: string) => void,
 ): void {
   const result = checkClient === null ? null : checkClient(socket);
   if (result === null) onSocket(socket);
@@ -280,12 +271,12 @@ export function admitClient<S extends SecureSocket>(
   else admitAfterCheck(result, deadlineMs, socket, onSocket, reject);
 }
 
-function admitAfterCheck<S extends Duplex>(
+function admitAfterCheck(
   result: Promise<string | null>,
   deadlineMs: number,
-  socket: S,
-  onSocket: (socket: S) => void,
-  reject: (socket: S, reason: string) => void,
+  socket: TLSSocket,
+  onSocket: (socket: TLSSocket) => void,
+  reject: (socket: TLSSocket, reason: string) => void,
 ): void {
   const timer = setTimeout(
     () => reject(socket, "the check of its certificate took too long"),

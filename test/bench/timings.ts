@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- timings [TEST…]`: runs the tests that record timings, one at a time, and fails if a figure exceeds its limit
- * or is missing. A test is named as in `TIMINGS`. The tests of excessive clients run a second time, with network threads.
+ * or is missing. A test is named as in `TIMINGS`.
  * On two cores, the latency beside a catch-up occasionally misses its limit, and the cause is not known.
  */
 import { spawnSync } from "node:child_process";
@@ -30,22 +30,17 @@ const options = [
 ];
 const QUORATE_COMMAND = `${process.execPath} ${join(ROOT, "dist/bin/quorate.js")}`;
 
-function runTests(names: readonly string[], variables: Readonly<Record<string, string>>): void {
-  const paths = names.map((name) => `test/${name}.test.ts`);
-  const env = { QUORATE_COMMAND, ...process.env, ...variables, TIMINGS_FILE: file };
-  const { status } = spawnSync(process.execPath, [...options, ...paths], {
-    cwd: ROOT,
-    env,
-    stdio: "inherit",
-  });
-  if (status === 0) return;
-  console.log(`FAILED a test among ${names.join(", ")}`);
+const paths = tests.map((name) => `test/${name}.test.ts`);
+const env = { QUORATE_COMMAND, ...process.env, TIMINGS_FILE: file };
+const { status } = spawnSync(process.execPath, [...options, ...paths], {
+  cwd: ROOT,
+  env,
+  stdio: "inherit",
+});
+if (status !== 0) {
+  console.log(`FAILED a test among ${tests.join(", ")}`);
   process.exitCode = 1;
 }
-
-const EXCESS = "process/excess/*";
-runTests(tests, {});
-if (tests.includes(EXCESS)) runTests([EXCESS], { QUORATE_NETWORK_THREADS: "2" });
 
 const lines = readFileSync(file, "utf8")
   .split("\n")

@@ -1,4 +1,3 @@
-// @threads
 /** Addresses mean what they mean to etcd. Each test makes the same claims about both products. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

@@ -13,7 +13,7 @@ async function watchAll(tls: Pki | null): Promise<void> {
   const cluster = await Cluster.start({
     product: "quorate",
     members: 1,
-    ...(tls === null ? {} : { tls, flags: ["--network-threads=2"] }),
+    ...(tls === null ? {} : { tls }),
   });
   try {
     const files =
@@ -32,7 +32,7 @@ async function watchAll(tls: Pki | null): Promise<void> {
 describe("etcd3gw receives every event of a watch, with values of 1 MB or thousands at once", () => {
   it("without TLS", async () => await watchAll(null));
 
-  it("with mutual TLS and network threads", async (context) => {
+  it("with mutual TLS", async (context) => {
     const folder = mkdtempSync(join(tmpdir(), "etcd3gw-"));
     context.after(() => rmSync(folder, { recursive: true }));
     await watchAll(new Pki(folder));

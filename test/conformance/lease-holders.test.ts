@@ -120,20 +120,17 @@ describe("holders", () => {
     });
   });
 
-  for (const threads of [0, 2]) {
-    it(`names a client by its certificate and sees it disconnect, with ${threads} network threads`, async () => {
-      using folder = scratch();
-      const tls = new Pki(folder.path);
-      const flagsOf = (): string[] => [`--network-threads=${threads}`];
-      await withUsers({ product: "quorate", members: 3, tls, flagsOf }, async (users) => {
-        const client = users.connect([users.cluster.member(0)]);
-        const id = await users.renewOnce(client, "key");
-        client.close();
-        const { reason, holder } = await users.endOf(id);
-        assert.deepEqual([reason, holder?.user], ["disconnected", "client"]);
-      });
+  it("names a client by its certificate and sees it disconnect", async () => {
+    using folder = scratch();
+    const tls = new Pki(folder.path);
+    await withUsers({ product: "quorate", members: 3, tls }, async (users) => {
+      const client = users.connect([users.cluster.member(0)]);
+      const id = await users.renewOnce(client, "key");
+      client.close();
+      const { reason, holder } = await users.endOf(id);
+      assert.deepEqual([reason, holder?.user], ["disconnected", "client"]);
     });
-  }
+  });
 
   for (const signal of ["SIGTERM", "SIGSTOP"] as const) {
     it(`blames a follower that has got ${signal}, not its client`, async () => {

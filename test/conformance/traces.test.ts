@@ -85,11 +85,11 @@ function callIn(traceId: string): Promise<Span> {
 }
 
 describe("traces", () => {
-  it("span kube-apiserver and a member with network threads", async (context) => {
+  it("span kube-apiserver and a member", async (context) => {
     const file = join(folder, "tracing.json");
     const kind = { apiVersion: "apiserver.config.k8s.io/v1", kind: "TracingConfiguration" };
     writeFileSync(file, JSON.stringify({ ...kind, endpoint: collector }));
-    await withMembers(3, [...TRACING, "--network-threads=2"], async ({ members }) => {
+    await withMembers(3, TRACING, async ({ members }) => {
       const plane = await ControlPlane.start(
         members.map(({ clientUrl }) => clientUrl),
         {

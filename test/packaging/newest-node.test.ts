@@ -14,8 +14,13 @@ it("members and commands work on the newest Node, with TLS to IP addresses", asy
   using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-newest-node-"));
   const tls = new Pki(folder.path);
   const command = commandOf("quorate").with(0, tool("newest-node"));
-  const flagsOf = (at: number): string[] => [...STABLE, `--network-threads=${at}`];
-  const cluster = await Cluster.start({ product: "quorate", members: 3, command, tls, flagsOf });
+  const cluster = await Cluster.start({
+    product: "quorate",
+    members: 3,
+    command,
+    tls,
+    flags: STABLE,
+  });
   await cluster.use(async () => {
     const urls = cluster.members.map(({ clientUrl }) => clientUrl);
     const ctl = (url: string): string[] => [

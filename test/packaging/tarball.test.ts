@@ -110,7 +110,6 @@ describe("three members from the tarball", () => {
       members: 3,
       command: bare("etcd"),
       flags: ["--corruption-repair"],
-      flagsOf: (at) => [`--network-threads=${at}`],
     });
   });
   after(() => cluster.stop());

@@ -20,9 +20,8 @@ async function writeAndRead(client: Client): Promise<void> {
   assert.ok(value.equals((await client.kv.get(key))?.value ?? Buffer.of()));
 }
 
-it("members replicate and serve without private interfaces, with and without network threads", async (t) => {
-  const flagsOf = (at: number): string[] => [`--network-threads=${at}`];
-  const cluster = await Cluster.start({ product: "quorate", members: 2, command, flagsOf });
+it("members replicate and serve without private interfaces", async (t) => {
+  const cluster = await Cluster.start({ product: "quorate", members: 2, command });
   t.after(() => cluster.stop());
   for (const { endpoint } of cluster.members) {
     await using client = new Client({ endpoints: [endpoint], ...PATIENT });

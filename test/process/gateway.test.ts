@@ -1,4 +1,3 @@
-// @threads
 /** The JSON gateway of a member over HTTP/1.1, HTTP/2 and WebSockets, with locks and elections. */
 import assert from "node:assert/strict";
 import { once } from "node:events";

@@ -14,7 +14,7 @@ describe("a member under a memory limit", () => {
   before(async () => {
     // This limit also counts memory that is only reserved, of which Node.js has more than 1 GiB.
     const command = ["prlimit", `--data=${2048 * MIB}:`, ...commandOf("quorate")];
-    const flags = [`--store-buffer-bytes=${100 * MIB}`, "--network-threads=0"];
+    const flags = [`--store-buffer-bytes=${100 * MIB}`];
     cluster = await Cluster.start({ product: "quorate", members: 1, command, flags });
   });
   after(() => cluster.stop());

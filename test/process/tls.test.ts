@@ -1,4 +1,3 @@
-// @threads
 /** Members with mutual TLS, and the replacement of all certificates while they serve. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";

@@ -1,4 +1,3 @@
-// @threads
 /** Members close the connections of certificates that have lost their trust, and keep serving everyone else. */
 import assert from "node:assert/strict";
 import { once } from "node:events";

@@ -35,7 +35,6 @@ describe("writers", { concurrency: true }, () => {
       members: 3,
       tls: pki,
       flags: STABLE,
-      flagsOf: (at) => (at === 1 ? ["--network-threads=2"] : []),
     });
     await cluster.use(async () => {
       const pair = issue(pki.authority, { commonName: "apiserver", uses: ["client"] });

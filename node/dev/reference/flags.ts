@@ -46,7 +46,7 @@ export function flagsPage(): string {
       formerNameRows.toSorted(([a = ""], [b = ""]) => a.localeCompare(b)),
     ),
     "## Flags without effect",
-    "A Quorate member accepts these flags of etcd, checks their values, and logs a warning for each.",
+    "A Quorate member accepts these flags, most of which are etcd's. It checks their values, and logs a warning for each.",
     Object.keys(UNUSED_FLAGS)
       .map((name) => code(`--${name}`))
       .join(", "),

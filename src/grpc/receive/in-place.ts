@@ -40,8 +40,6 @@ function deliver(
   }
   onBytes(sharedBuffer.subarray(0, size));
   if (!isLarge || performance.now() - largeSinceMs < SLICE_MS) return true;
-  // A network thread, which reads sockets for the main thread, pauses all its sockets until it has passed on its backlog. If this
-  // socket kept reading, it could keep that backlog from ending, and the others would stay paused.
   setImmediate(() => socket.isPaused() || socket.resume());
   return false;
 }
@@ -63,11 +61,7 @@ interface Accepted {
  * what arrives, which is valid until it returns; the event "data" is not emitted. Returns null, and changes nothing, if the
  * socket is closed or uses TLS, or if Node lacks the private fields.
  */
-export function readInPlace(
-  socket: Duplex,
-  onBytes: (chunk: Buffer) => void,
-  allowHalfOpen: boolean = false,
-): Socket | null {
+export function readInPlace(socket: Duplex, onBytes: (chunk: Buffer) => void): Socket | null {
   if (socket instanceof TLSSocket || !("_server" in socket)) return null;
   const old = socket as unknown as Accepted;
   const handle = old._handle;
@@ -77,7 +71,6 @@ export function readInPlace(
   old._handle = null;
   const options = {
     handle,
-    allowHalfOpen,
     onread: {
       buffer: sharedBuffer,
       callback: (size: number): boolean => deliver(replacement, size, size === READ_BYTES, onBytes),

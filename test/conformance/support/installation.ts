@@ -89,14 +89,8 @@ type Job = (program: readonly string[], server: ApiServer, namespace: string) =>
 
 const JOBS: Readonly<Record<string, Job>> = {
   async quorate(program) {
-    // The worker threads are files of their own: for the log, for passwords and for the network.
-    const flags = ["--network-threads=1"];
-    const cluster = await Cluster.prepare({
-      product: "quorate",
-      command: program,
-      members: 1,
-      flags,
-    });
+    // The worker threads are files of their own: for the log and for passwords.
+    const cluster = await Cluster.prepare({ product: "quorate", command: program, members: 1 });
     const member = cluster.member(0);
     const ctl = (...words: readonly string[]): Promise<string> =>
       succeed([

@@ -1,4 +1,3 @@
-// @threads
 /** Connections up to the limit, and ten times as many. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

@@ -1,4 +1,3 @@
-// @threads
 /** Metadata of requests: their bytes, up to grpc-go's limit of 16 MiB, and their number. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

@@ -1,4 +1,3 @@
-// @threads
 /** Names and labels that clients choose. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

@@ -1,4 +1,3 @@
-// @threads
 /** Requests, keys and values up to --max-request-bytes, and ten times as much. */
 import { describe, it } from "node:test";
 import { status } from "@grpc/grpc-js";

@@ -1,4 +1,3 @@
-// @threads
 /** Streams of one connection, up to the limit and beyond it. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

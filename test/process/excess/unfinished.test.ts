@@ -1,4 +1,3 @@
-// @threads
 /** Requests that clients begin and do not finish, and replies that they do not read. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

@@ -1,4 +1,3 @@
-// @threads
 /** Watchers of one stream, which only memory limits, and watchers of a long history. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

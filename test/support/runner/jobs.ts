@@ -30,7 +30,6 @@ const TAGS: Readonly<Record<string, RegExp>> = {
   needs: new RegExp(`^${NEED}(, ${NEED})*$`),
   always: /^$/,
   slow: /^$/,
-  threads: /^$/,
   shares: /^$/,
   quiet: /^$/,
   parts: COUNT,
@@ -85,9 +84,6 @@ export function jobsOf(file: SourceFile): Job[] {
       ...job(env),
       turns,
     })),
-    ...(tags.has("threads")
-      ? [{ ...job({ QUORATE_NETWORK_THREADS: "2" }), suite: "variations", isQuick: false }]
-      : []),
     ...partsOf(tags.get("long")).map((part) => job({ TEST_LONG: "1", ...part })),
   ];
 }

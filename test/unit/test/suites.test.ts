@@ -115,16 +115,11 @@ it("wrong arguments are rejected with the reason", () => {
 });
 
 describe("a test file", () => {
-  it("has a job for each part, for network threads, and for its long form", () => {
-    const jobs = jobsIn("// @always\n// @parts 2\n// @threads\n// @long 1\n");
+  it("has a job for each part and for its long form", () => {
+    const jobs = jobsIn("// @always\n// @parts 2\n// @long 1\n");
     assert.deepEqual(
       jobs.map(({ name, suite }) => name.replace(PATH, suite)),
-      [
-        "always TEST_PART=1/2",
-        "always TEST_PART=2/2",
-        "variations QUORATE_NETWORK_THREADS=2",
-        "variations TEST_LONG=1 TEST_PART=1/1",
-      ],
+      ["always TEST_PART=1/2", "always TEST_PART=2/2", "variations TEST_LONG=1 TEST_PART=1/1"],
     );
   });
 

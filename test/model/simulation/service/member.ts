@@ -161,8 +161,6 @@ export class Member implements ProcessOwner, Endpoint {
       `--initial-advertise-peer-urls=${this.peerUrl}`,
       `--initial-cluster=${initialCluster}`,
       `--initial-cluster-state=${state}`,
-      // One thread decides everything, on machines with any number of processors.
-      "--network-threads=0",
       ...this.#flags,
     ];
     this.#begin(flags);

@@ -63,15 +63,6 @@ describe("settings", () => {
     assert.throws(() => settings(["name=x"]), /'name=x' is not a flag/);
   });
 
-  it("start no network threads unless their number is given", () => {
-    const threads = (...args: string[]): number => config(...args).networkThreads;
-    assert.equal(threads(), 0);
-    assert.equal(threads("--network-threads=auto"), threads());
-    assert.equal(threads("--network-threads=0"), 0);
-    assert.equal(threads("--network-threads=3"), 3);
-    assert.throws(() => threads("--network-threads=-1"), /must be auto or a number of threads/);
-  });
-
   it("come only from --config-file if the command line or the environment has it", () => {
     const files = {
       "/c.yml": "name: f\ninitial-cluster: null\nlog-outputs: [stdout, /x]\npre-vote: false\n",
@@ -212,6 +203,10 @@ describe("the configuration", () => {
     assert.deepEqual(config("--max-wals=5").warnings, [
       "--max-wals is accepted, but has no effect",
     ]);
+    for (const value of ["auto", "0", "2"])
+      assert.deepEqual(config(`--network-threads=${value}`).warnings, [
+        "--network-threads is accepted, but has no effect",
+      ]);
     assert.match(config("--config=q.yaml").warnings.join(), /did you mean --config-file\?/);
     assert.match(config("-v").warnings.join(), /did you mean --version/);
     assert.throws(() => config("--config", "q.yaml"), /write --config-file=q\.yaml/);

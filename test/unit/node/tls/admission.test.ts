@@ -1,5 +1,4 @@
 // @slow
-// @threads
 /** Which clients and peers a member accepts, by their certificates. */
 import assert from "node:assert/strict";
 import dns from "node:dns/promises";

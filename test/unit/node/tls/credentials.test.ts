@@ -1,5 +1,4 @@
 // @slow
-// @threads
 /** Certificates: read at the start, checked, and reloaded. */
 import assert from "node:assert/strict";
 import { createHash, createPrivateKey, generateKeyPairSync, X509Certificate } from "node:crypto";

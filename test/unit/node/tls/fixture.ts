@@ -63,7 +63,6 @@ export class Scene {
       limits: defaultLimits,
       observer: null,
       onError: assert.ifError,
-      networkThreads: Number(process.env["QUORATE_NETWORK_THREADS"] ?? 0),
     });
     this.open.push(server);
     const tls = credentials.listenerOptions(server, credentials.settings.allowPlaintext);

@@ -1,5 +1,4 @@
 // @slow
-// @threads
 /** Which open connections a reload of the TLS files closes. */
 import assert from "node:assert/strict";
 import { once } from "node:events";

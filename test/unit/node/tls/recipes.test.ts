@@ -1,5 +1,4 @@
 // @slow
-// @threads
 /** Certificates from common recipes, at each end of each kind of connection. `test/conformance` gives the same ones to etcd. */
 import assert from "node:assert/strict";
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
@@ -301,19 +300,16 @@ describe("a client that OpenSSL accepts", () => {
   }
 });
 
-// Last, since the limit holds for the whole thread.
+// Last, since the limit holds for the whole process.
 describe("after many rejected chains", () => {
   it("a member reads no more intermediate CAs, and still accepts those that it knows", async () => {
     const known = shop.below({}, ["nsCertType=email"]);
     scene.pki.writeTrusted(shop.root.cert);
     const url = await scene.served(await scene.opened(scene.clientSettings()));
-    // Each network thread has its own limit and knows its own CAs, and the kernel chooses one at random.
-    const isThreaded = process.env["QUORATE_NETWORK_THREADS"] !== undefined;
-    for (let i = 0; i < (isThreaded ? 24 : 1); i++)
-      assert.equal(await userAt(url, known), "member");
+    assert.equal(await userAt(url, known), "member");
     const stranger = shop.member([], { by: shop.authority() });
     const long = { ...stranger, cert: stranger.cert + stranger.ca.repeat(200) };
-    for (let i = 0; i < (isThreaded ? 130 : 40); i++) assert.equal(await userAt(url, long), null);
+    for (let i = 0; i < 40; i++) assert.equal(await userAt(url, long), null);
     assert.equal(await userAt(url, shop.below({}, ["nsCertType=email"])), null);
     for (const files of [known, shop.below({}), shop.member(["nsCertType=email"])])
       assert.equal(await userAt(url, files), "member");

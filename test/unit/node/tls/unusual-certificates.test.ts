@@ -1,5 +1,4 @@
 // @slow
-// @threads
 /** Certificates that a trusted CA may issue, and that few clients have. None may end the member. */
 import assert from "node:assert/strict";
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from "node:crypto";

@@ -1,5 +1,4 @@
 // @slow
-// @threads
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { gzipSync } from "node:zlib";

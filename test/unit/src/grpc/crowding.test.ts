@@ -1,5 +1,4 @@
 // @slow
-// @threads
 /** Connections that are not in use stay open, unless they take the room of others. */
 import assert from "node:assert/strict";
 import { once } from "node:events";

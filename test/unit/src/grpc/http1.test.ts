@@ -1,5 +1,4 @@
 // @slow
-// @threads
 /** The timeouts and limits of HTTP/1, which are those of Go's server rather than Node's. */
 import assert from "node:assert/strict";
 import { connect, type Socket } from "node:net";

@@ -1,5 +1,4 @@
 // @slow
-// @threads
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "node:test";
 import {

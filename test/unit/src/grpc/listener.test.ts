@@ -1,5 +1,4 @@
 // @slow
-// @threads
 import assert from "node:assert/strict";
 import { once as event } from "node:events";
 import { request as httpRequest } from "node:http";
@@ -348,9 +347,7 @@ describe("TLS", () => {
     const { port, server } = echo;
     const socket = connectTcp(port, "127.0.0.1");
     await until("it is accepted", 5_000, () => server.counters.connections === 1, 1);
-    // A network thread would not pause with the event loop.
-    const pauseMs = Number(process.env["QUORATE_NETWORK_THREADS"] ?? 0) > 0 ? 0 : 700;
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 700);
     assert.match(await overTls(port, { ca: cert, socket }), /GET \/bare 0$/);
   });
 

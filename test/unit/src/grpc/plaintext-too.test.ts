@@ -1,5 +1,4 @@
 // @slow
-// @threads
 /** Listeners that accept TLS and plaintext on one port, and distinguish them by the first byte. */
 import assert from "node:assert/strict";
 import { channel } from "node:diagnostics_channel";
@@ -192,28 +191,26 @@ describe("a TLS listener that also accepts plaintext", () => {
     raw.close();
   });
 
-  // With network threads the sockets are theirs.
-  if (process.env["QUORATE_NETWORK_THREADS"] === undefined)
-    it("reads plaintext HTTP/2 into the shared buffer, like a listener without TLS", async () => {
-      const accepted: Socket[] = [];
-      const onSocket = (message: unknown): void => {
-        accepted.push((message as { socket: Socket }).socket);
-      };
-      channel("net.server.socket").subscribe(onSocket);
-      try {
-        const { port } = await start();
-        const raw = await RawClient.open(port);
-        raw.write(unaryRequest(1, "/t.T/Echo", Buffer.from("x")));
-        assert.equal((await raw.trailers(1)).get("grpc-status"), "0");
-        assert.equal(accepted.length, 1);
-        // Another socket uses its handle now.
-        assert.equal(Reflect.get(accepted[0] ?? {}, "_handle"), null);
-        assert.equal(raw.closed, false);
-        raw.close();
-      } finally {
-        channel("net.server.socket").unsubscribe(onSocket);
-      }
-    });
+  it("reads plaintext HTTP/2 into the shared buffer, like a listener without TLS", async () => {
+    const accepted: Socket[] = [];
+    const onSocket = (message: unknown): void => {
+      accepted.push((message as { socket: Socket }).socket);
+    };
+    channel("net.server.socket").subscribe(onSocket);
+    try {
+      const { port } = await start();
+      const raw = await RawClient.open(port);
+      raw.write(unaryRequest(1, "/t.T/Echo", Buffer.from("x")));
+      assert.equal((await raw.trailers(1)).get("grpc-status"), "0");
+      assert.equal(accepted.length, 1);
+      // Another socket uses its handle now.
+      assert.equal(Reflect.get(accepted[0] ?? {}, "_handle"), null);
+      assert.equal(raw.closed, false);
+      raw.close();
+    } finally {
+      channel("net.server.socket").unsubscribe(onSocket);
+    }
+  });
 
   it("closes a connection that sends nothing, one byte, or half a preface, after the handshake timeout", async () => {
     const it = await start({ handshakeTimeoutMs: DEADLINE_MS, tlsHandshakeTimeoutMs: DEADLINE_MS });

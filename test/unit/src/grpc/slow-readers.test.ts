@@ -1,5 +1,4 @@
 // @slow
-// @threads
 /** Clients that do not read their replies: when they are disconnected, and how services notice. */
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "node:test";

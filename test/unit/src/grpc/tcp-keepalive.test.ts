@@ -1,5 +1,4 @@
 // @slow
-// @threads
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";

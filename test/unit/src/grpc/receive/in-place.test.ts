@@ -1,5 +1,4 @@
 // @slow
-// @threads
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";

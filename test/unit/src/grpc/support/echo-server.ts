@@ -171,7 +171,6 @@ export async function startEcho(
     observer,
     onError: (error) => errors.push(error),
     ...(requestLimits === undefined ? {} : { requestLimits }),
-    networkThreads: Number(process.env["QUORATE_NETWORK_THREADS"] ?? 0),
   });
   const { port } = await server.listen({ host: "127.0.0.1", port: 0 }, tls && toTerms(tls));
   return { server, port, events, errors, held, messages };
