@@ -1,6 +1,6 @@
 /** `quorate wal verify --data-dir DIR`: checks the write-ahead log of a stopped member without changing it. */
 import { existsSync } from "node:fs";
-import { readClosedState } from "../../../src/backend/level/heal.ts";
+import { readClosedState } from "../../../src/backend/level/closed-store.ts";
 import type { Recovered } from "../../../src/wal/recover.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { asOwner } from "../../storage/as-owner.ts";

@@ -17,16 +17,10 @@ import { QuorateError } from "../../base/errors.ts";
 import type { Logger } from "../../base/ports.ts";
 import type { BackendOperation, RecordVisitor } from "../backend.ts";
 import { Bucket } from "../buckets.ts";
-import { BucketTotals, checkedPayload, corruption, toRecordKey } from "../record.ts";
-import {
-  BUCKETS,
-  decodeState,
-  emptyTotals,
-  STATE_KEY,
-  type StoreState,
-  totalsOf,
-} from "../state.ts";
+import { BucketTotals, corruption } from "../record.ts";
+import { BUCKETS, emptyTotals, totalsOf } from "../state.ts";
 import { countRow } from "../values/summary.ts";
+import { newestValue, readClosedState, scanToEnd, STATE_RECORD_KEY } from "./closed-store.ts";
 import { type Layer, readLayers } from "./manifest.ts";
 import { TableScan } from "./scan.ts";
 import { SurplusSearch } from "./surplus.ts";
@@ -37,8 +31,6 @@ import { SurplusSearch } from "./surplus.ts";
  * an earlier release has opened the store. No data depends on the file.
  */
 const CHECKED = "CHECKED";
-
-const STATE_RECORD_KEY: Uint8Array = toRecordKey(Bucket.meta, STATE_KEY);
 
 /**
  * Returns the writes that repair the closed store in `directory`, which are none if the store is sound. Returns null if no repair
@@ -83,12 +75,6 @@ export function splitKeys(layers: readonly Layer[]): Uint8Array[] {
       .map(({ largest }) => largest)
       .filter((key, at) => equalBytes(key, layer[at + 1]?.smallest ?? EMPTY)),
   );
-}
-
-/** Returns the state with which the closed store would open, or null if the store is empty. Changes no file. */
-export async function readClosedState(directory: string): Promise<StoreState | null> {
-  const value = await newestValue(directory, STATE_RECORD_KEY);
-  return value === null ? null : decodeState(checkedPayload(STATE_RECORD_KEY, value));
 }
 
 async function planWrites(directory: string, logger: Logger): Promise<BackendOperation[]> {
@@ -164,14 +150,6 @@ async function findSurplus(
   return remainingTotals.equals(expected) ? keys : null;
 }
 
-/** Returns the newest value of the key in the tables, or null if the key is deleted. */
-async function newestValue(directory: string, key: Uint8Array): Promise<Uint8Array | null> {
-  const values: Uint8Array[] = [];
-  const end = Buffer.concat([key, Uint8Array.of(0)]);
-  await scanToEnd(new TableScan(directory, key, end, (_, value) => values.push(copyBytes(value))));
-  return values[0] ?? null;
-}
-
 /** Returns a scan of the records that count in the totals of `bucket`. */
 function bucketScan(directory: string, bucket: Bucket, visit: RecordVisitor): TableScan {
   return new TableScan(
@@ -182,11 +160,4 @@ function bucketScan(directory: string, bucket: Bucket, visit: RecordVisitor): Ta
       if (bucket !== Bucket.meta || !equalBytes(key, STATE_RECORD_KEY)) visit(key, value);
     },
   );
-}
-
-/** Runs the scan to its end, and closes it. */
-async function scanToEnd(scan: TableScan): Promise<void> {
-  const neverPause = (): boolean => false;
-  const outcome = await scan.run(neverPause).finally(async () => scan.close());
-  if (outcome !== "ended") throw new QuorateError("storage", "A table of the store is missing");
 }
