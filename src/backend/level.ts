@@ -31,7 +31,7 @@ import { Bucket } from "./buckets.ts";
 import { TableLookup } from "./level/lookup.ts";
 import { isInconsistent, isLockHeld, storageError, withStorageErrors } from "./level/errors.ts";
 import { Flusher, newestLog, waitForNextLog } from "./level/flush.ts";
-import { markChecked, planHealing } from "./level/heal.ts";
+import { markChecked, planHealing } from "./migrations/heal.ts";
 import { manifestPath, readLayers } from "./level/manifest.ts";
 import { scanTables } from "./level/scan.ts";
 import type { Level } from "./level/snapshot.ts";
@@ -166,9 +166,9 @@ export class LevelBackend implements Records {
       // LevelDB treats any error in looking for CURRENT as a missing file, and would then replace the store with an empty one.
       const createIfMissing = !(await hasStore(directory));
       await removeFiles(directory, (name) => name.endsWith(".log"));
-      // Under earlier releases, merges could bring back deleted records (`level/heal.ts`). The repairs are planned before the
-      // open, because LevelDB begins to merge tables as soon as it is open. `repairs` is empty for a sound store, and null if the
-      // tables could not be verified.
+      // Under earlier releases, merges could bring back deleted records (`migrations/heal.ts`). The repairs are planned before
+      // the open, because LevelDB begins to merge tables as soon as it is open. `repairs` is empty for a sound store, and null if
+      // the tables could not be verified.
       const repairs = createIfMissing ? [] : await planHealing(directory, logger);
       const level: Level = new ClassicLevel(directory, { ...OPTIONS, cacheSize, createIfMissing });
       await level.open();

@@ -50,7 +50,7 @@ export class TableScan {
   #lastLayer: LayerReader | null = null;
   /**
    * Called with each key for which LevelDB's `Get` would find an outdated record first. That is a fault in stores of an earlier
-   * release, which `heal.ts` repairs. The key is valid only during the call.
+   * release, which `migrations/heal.ts` repairs. The key is valid only during the call.
    */
   onShadowed: ((key: Uint8Array) => void) | null = null;
 

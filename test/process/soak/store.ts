@@ -8,7 +8,7 @@ import { systemScheduler } from "../../../node/runtime/scheduler.ts";
 import type { Backend } from "../../../src/backend/backend.ts";
 import { Bucket } from "../../../src/backend/buckets.ts";
 import { BackendBuffer, type SealedView } from "../../../src/backend/buffer.ts";
-import { splitKeys } from "../../../src/backend/level/heal.ts";
+import { splitKeys } from "../../../src/backend/migrations/heal.ts";
 import { ManifestReader } from "../../../src/backend/level/manifest.ts";
 import { openStore } from "../../../src/backend/open-store.ts";
 import { verifyRecords } from "../../../src/backend/verify.ts";

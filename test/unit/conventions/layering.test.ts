@@ -46,6 +46,7 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/backend/level/": ["src/base/", "node:fs/promises", "node:path"],
   "src/backend/level/snapshot.ts": ["classic-level"],
+  "src/backend/migrations/": ["src/base/", "node:fs/promises", "node:path"],
   "src/backend/value-backend.ts": ["src/base/", "node:fs/promises"],
   "src/backend/values/": [
     "src/base/",

@@ -20,9 +20,14 @@ import { Bucket } from "../buckets.ts";
 import { BucketTotals, corruption } from "../record.ts";
 import { BUCKETS, emptyTotals, totalsOf } from "../state.ts";
 import { countRow } from "../values/summary.ts";
-import { newestValue, readClosedState, scanToEnd, STATE_RECORD_KEY } from "./closed-store.ts";
-import { type Layer, readLayers } from "./manifest.ts";
-import { TableScan } from "./scan.ts";
+import {
+  newestValue,
+  readClosedState,
+  scanToEnd,
+  STATE_RECORD_KEY,
+} from "../level/closed-store.ts";
+import { type Layer, readLayers } from "../level/manifest.ts";
+import { TableScan } from "../level/scan.ts";
 import { SurplusSearch } from "./surplus.ts";
 
 /**

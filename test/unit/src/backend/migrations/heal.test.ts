@@ -8,20 +8,20 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { ClassicLevel } from "classic-level";
 
-import { Bucket } from "../../../../src/backend/buckets.ts";
-import { BackendBuffer } from "../../../../src/backend/buffer.ts";
-import { splitKeys } from "../../../../src/backend/level/heal.ts";
-import { readLayers } from "../../../../src/backend/level/manifest.ts";
-import type { Level } from "../../../../src/backend/level/snapshot.ts";
-import { openStore } from "../../../../src/backend/open-store.ts";
-import { toRecordKey, toRecordValue } from "../../../../src/backend/record.ts";
-import { emptyTotals, encodeState, STATE_KEY, totalsOf } from "../../../../src/backend/state.ts";
-import { recordKeyAt } from "../../../../src/backend/values/file-index.ts";
-import { summarize } from "../../../../src/backend/values/summary.ts";
-import { verifyRecords } from "../../../../src/backend/verify.ts";
-import type { Key } from "../../../../src/base/bytes.ts";
-import { silentLogger } from "../../../../src/base/ports.ts";
-import { encodeRecord } from "../../../../src/mvcc/record.ts";
+import { Bucket } from "../../../../../src/backend/buckets.ts";
+import { BackendBuffer } from "../../../../../src/backend/buffer.ts";
+import { splitKeys } from "../../../../../src/backend/migrations/heal.ts";
+import { readLayers } from "../../../../../src/backend/level/manifest.ts";
+import type { Level } from "../../../../../src/backend/level/snapshot.ts";
+import { openStore } from "../../../../../src/backend/open-store.ts";
+import { toRecordKey, toRecordValue } from "../../../../../src/backend/record.ts";
+import { emptyTotals, encodeState, STATE_KEY, totalsOf } from "../../../../../src/backend/state.ts";
+import { recordKeyAt } from "../../../../../src/backend/values/file-index.ts";
+import { summarize } from "../../../../../src/backend/values/summary.ts";
+import { verifyRecords } from "../../../../../src/backend/verify.ts";
+import type { Key } from "../../../../../src/base/bytes.ts";
+import { silentLogger } from "../../../../../src/base/ports.ts";
+import { encodeRecord } from "../../../../../src/mvcc/record.ts";
 
 /** With LevelDB's smallest blocks, a value of this size fills one only together with the next key's delete. */
 const VALUE_BYTES = 978;
