@@ -7,6 +7,8 @@ import { MANIFEST, MEMBER_SCRIPTS, ESBUILD_OPTIONS, licenses } from "./bundling.
 import { plainMembers } from "./plain-members.ts";
 
 const OUTPUT = "dist/bin";
+/** Every program needs one small function of this package, and loading all of it takes 20 ms. */
+const INLINED = "@exodus/bytes";
 const SCRIPTS = {
   ...MEMBER_SCRIPTS,
   "quorate-operator": "operator/main",
@@ -20,7 +22,10 @@ const { metafile } = await build({
   ...ESBUILD_OPTIONS,
   entryPoints: Object.entries(SCRIPTS).map(([out, path]) => ({ in: `dist/${path}.js`, out })),
   // Other packages become part of the build: see "Dependencies" in CONTRIBUTING.md.
-  external: [...Object.keys(MANIFEST.dependencies), "*/bundle-page.js"],
+  external: [
+    ...Object.keys(MANIFEST.dependencies).filter((name) => name !== INLINED),
+    "*/bundle-page.js",
+  ],
   plugins: [plainMembers],
   outdir: OUTPUT,
 });

@@ -15,7 +15,7 @@ import {
 } from "@kubernetes/client-node";
 import { Agent, type Dispatcher, Pool, ProxyAgent, buildConnector } from "undici";
 import { QuorateError } from "../../src/base/errors.ts";
-import { decodeLoosely } from "../../src/base/text.ts";
+import { decodeText } from "../../src/base/text.ts";
 import { readUserBytes } from "../../src/base/user-file.ts";
 import type { Time } from "../../src/process/time.ts";
 
@@ -52,7 +52,7 @@ class RecordingConfig extends KubeConfig {
   recorded: DispatcherOptions | null = null;
 
   override loadFromFile(file: string): void {
-    const text = decodeLoosely(readUserBytes(file));
+    const text = decodeText(file, readUserBytes(file));
     try {
       this.loadFromString(text);
     } catch (thrown) {

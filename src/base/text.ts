@@ -1,44 +1,28 @@
 /**
- * Decodes text as editors and shells save it: UTF-8, or UTF-16 as on Windows, with or without byte-order marks, and with any
- * line ending. Errors have the code "configuration", and contain nothing of the text, which may be a secret. Their messages begin
- * with the parameter `where`, which names the input, such as the path of a file.
+ * Decodes text as editors and shells save it: UTF-8, or UTF-16 with a byte-order mark, and with any line ending. Errors have the
+ * code "configuration", and contain nothing of the text, which may be a secret. Their messages begin with the parameter `where`,
+ * which names the input, such as the path of a file.
+ *
+ * quorate-client must not import this file: it runs on Node 20 as CommonJS, and `@exodus/bytes` is an ES module.
  */
+import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
 import { QuorateError } from "./errors.ts";
 
-type Encoding = "utf-8" | "utf-16le" | "utf-16be";
-
+const LINE_FEED = 0x0a;
 /** Far more than a line with a key and its value needs. */
-const LINE_BYTES_MAX = 128 * 1024 * 1024;
-
-const NEWLINES: Readonly<Record<Encoding, Buffer>> = {
-  "utf-8": Buffer.from([0x0a]),
-  "utf-16le": Buffer.from([0x0a, 0]),
-  "utf-16be": Buffer.from([0, 0x0a]),
-};
+const LINE_LENGTH_MAX = 128 * 1024 * 1024;
 
 /** Returns the text with line feeds at the ends of lines. Throws if the bytes are not text. */
 export function decodeText(where: string, bytes: Uint8Array): string {
-  const lines = new LineDecoder(where);
-  lines.add(bytes);
-  const found: string[] = [];
-  for (let line = lines.next(); line !== null; line = lines.next()) found.push(line);
-  return [...found, lines.last()].join("\n");
+  const decoder = new LineDecoder(where);
+  decoder.add(bytes);
+  return [...decoder.lines(), decoder.last()].join("\n");
 }
 
-/** Like `decodeText`, but bytes that are not text become U+FFFD. For formats whose parser rejects or ignores those. */
+/** For files of keys and certificates, whose comments may have any bytes. Bad bytes become U+FFFD, and NUL is dropped. */
 export function decodeLoosely(bytes: Uint8Array): string {
-  return normalize(new TextDecoder(encodingOf(bytes)).decode(bytes));
-}
-
-/**
- * Returns a PEM file in a form that OpenSSL can read, and anything else, such as DER, unchanged. It tolerates comments between
- * the blocks in any encoding, as tools write them. It also separates two blocks that share a line, as `cat` joins them if the
- * first file has no newline at its end.
- */
-export function decodePemFile(bytes: Uint8Array): Buffer {
-  const text = decodeLoosely(bytes);
-  if (!text.includes("-----BEGIN ")) return Buffer.from(bytes);
-  return Buffer.from(text.replaceAll(/-----\ufeff?-----BEGIN /g, "-----\n-----BEGIN "));
+  const text = new TextDecoder(getBOMEncoding(bytes) ?? "utf-8").decode(bytes);
+  return normalize(text.replaceAll("\0", ""));
 }
 
 /** Decodes a password or a token. Drops the line endings and blank lines after it, but keeps its spaces. */
@@ -50,14 +34,17 @@ export function decodePassword(where: string, bytes: Uint8Array): string {
 }
 
 /**
- * Returns the passwords that may have been set from these bytes, the most likely first. Earlier releases read any bytes as UTF-8,
- * with or without the last line ending, and a password that they set must still work.
+ * Returns the passwords that any release may have set from these bytes, the most likely first. Some read any bytes as UTF-8, with
+ * or without the last line ending. Others read UTF-16 without a mark if one of the first two bytes was zero.
  */
 export function possiblePasswords(bytes: Uint8Array): readonly string[] {
   const verbatim = Buffer.from(bytes).toString();
   const earlier = [verbatim.replace(/\r?\n$/, ""), verbatim];
+  const mark = bytes[0] === 0 ? [0xfe, 0xff] : bytes[1] === 0 ? [0xff, 0xfe] : [];
   try {
-    return [...new Set([decodePassword("", bytes), ...earlier])];
+    return [
+      ...new Set([decodePassword("", Buffer.concat([Buffer.from(mark), bytes])), ...earlier]),
+    ];
   } catch {
     return [...new Set(earlier)];
   }
@@ -68,108 +55,96 @@ export async function* decodeLines(
   where: string,
   pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): AsyncGenerator<string, void, undefined> {
-  const lines = new LineDecoder(where);
+  const decoder = new LineDecoder(where);
   for await (const piece of pieces) {
-    lines.add(piece);
-    for (let line = lines.next(); line !== null; line = lines.next()) yield line;
+    decoder.add(piece);
+    yield* decoder.lines();
   }
-  yield* lines.last().split("\n");
+  yield* decoder.last().split("\n");
 }
 
-/** Decodes input that arrives in pieces, line by line. It decodes no further than the line that is asked for. */
+/**
+ * Decodes input that arrives in pieces. Unlike `node:readline`, it decodes no further than the line that is asked for, because a
+ * binary value may follow a password on standard input.
+ */
 export class LineDecoder {
   readonly #where: string;
-  #encoding: Encoding | null = null;
+  #decoder: TextDecoder | null = null;
   /** The input that is not decoded yet. */
   #pending: Buffer = Buffer.alloc(0);
-  /**
-   * The memory behind `#pending`: first the bytes that were already taken, then `#pending`, which ends at the offset `#filled`,
-   * and then free space.
-   */
-  #buffer: Buffer = this.#pending;
-  #filled = 0;
-  /** Length of the start of `#pending` that is known to contain no newline. */
-  #searched = 0;
-  /** Decoded lines that are not returned yet, in reverse order. There are several if only carriage returns separate them. */
-  #decoded: string[] = [];
-  /** The number of lines that were returned, for error messages. */
-  #lineCount = 0;
+  /** Whether the last decoded byte may be the first half of a line feed. */
+  #isInLineFeed = false;
+  /** The decoded text after the last line feed. */
+  #text = "";
+  /** Lines that are not returned yet, in reverse order. There are several if only carriage returns separate them. */
+  #lines: string[] = [];
+  #lineNumber = 1;
 
   constructor(where: string) {
     this.#where = where;
   }
 
   add(bytes: Uint8Array): void {
-    const length = this.#pending.length + bytes.length;
-    if (this.#filled + bytes.length > this.#buffer.length) {
-      // Leave room for `#pending` to double, so that a long line is not copied again for each piece.
-      this.#buffer = Buffer.alloc(length + this.#pending.length);
-      this.#filled = this.#pending.copy(this.#buffer);
-    }
-    this.#buffer.set(bytes, this.#filled);
-    this.#filled += bytes.length;
-    this.#pending = this.#buffer.subarray(this.#filled - length, this.#filled);
+    this.#pending = Buffer.concat([this.#pending, bytes]);
+  }
+
+  /** Yields the complete lines without their endings. */
+  *lines(): Generator<string, void, undefined> {
+    for (let line = this.next(); line !== null; line = this.next()) yield line;
   }
 
   /** Returns the next line without its ending, or null if it is not complete yet. */
   next(): string | null {
-    if (this.#decoded.length === 0) {
-      const end = this.#endOfLine();
-      if (end < 0) return null;
-      // The text ends with a line feed, so the last part of the split is empty, and is dropped.
-      this.#decoded = this.#decode(end).split("\n").slice(0, -1).reverse();
+    while (this.#lines.length === 0) {
+      const end = this.#isInLineFeed ? 1 : this.#pending.indexOf(LINE_FEED) + 1;
+      // A single byte at the start may be half of a mark.
+      if (this.#pending.length < (this.#decoder === null && end === 0 ? 2 : 1)) return null;
+      if (this.#decode(this.take(end || undefined), true).endsWith("\n"))
+        this.#lines = this.#takeText().split("\n").slice(0, -1).reverse();
     }
-    this.#lineCount++;
-    return this.#decoded.pop() ?? null;
+    this.#lineNumber++;
+    return this.#lines.pop() ?? null;
   }
 
   /** Returns the text after the last line feed. Call it at the end of the input, once `next` returns null. */
   last(): string {
-    return this.#decode(this.#pending.length);
+    this.#decode(this.take(), false);
+    return this.#takeText();
   }
 
   /** Removes bytes that were not decoded, and returns them as they are. */
   take(count: number = this.#pending.length): Buffer {
     const taken = this.#pending.subarray(0, count);
     this.#pending = this.#pending.subarray(count);
-    this.#searched = 0;
     return taken;
   }
 
-  /** The offset after the next line feed, or -1. */
-  #endOfLine(): number {
-    const bytes = this.#pending;
-    // It takes two bytes to detect the encoding. Until then assume UTF-8: a terminal sends an empty line as a single byte.
-    if (bytes.length >= 2) this.#encoding ??= encodingOf(bytes);
-    const newline = NEWLINES[this.#encoding ?? "utf-8"];
-    let at = bytes.indexOf(newline, this.#searched);
-    // In UTF-16, a match at an odd offset consists of the halves of two other characters.
-    while (at >= 0 && at % newline.length !== 0) at = bytes.indexOf(newline, at + 1);
-    if (at >= 0) return at + newline.length;
-    if (bytes.length > LINE_BYTES_MAX)
-      throw new QuorateError(
-        "configuration",
-        `${this.#where}: line ${this.#lineCount + 1} is longer than 128 MiB`,
-      );
-    // The last byte is searched again, because it may be the first half of a newline in UTF-16.
-    this.#searched = Math.max(0, bytes.length - 1);
-    return -1;
+  #takeText(): string {
+    const text = normalize(this.#text);
+    this.#text = "";
+    return text;
   }
 
-  #decode(count: number): string {
-    const bytes = this.take(count);
-    const decoder = new TextDecoder(this.#encoding ?? "utf-8", { fatal: true });
+  /** Appends to the decoded text, and returns the new part. */
+  #decode(bytes: Buffer, stream: boolean): string {
+    this.#decoder ??= new TextDecoder(getBOMEncoding(bytes) ?? "utf-8", { fatal: true });
+    this.#isInLineFeed = this.#decoder.encoding === "utf-16le" && bytes.at(-1) === LINE_FEED;
+    const notText = "is not UTF-8 text: save it as UTF-8";
+    let part: string;
     try {
-      const text = decoder.decode(bytes);
-      // UTF-32 and binary data often decode without an error.
-      if (!text.includes("\0")) return normalize(text);
+      part = this.#decoder.decode(bytes, { stream });
     } catch {
-      // Invalid bytes get the error below.
+      throw this.#error(notText);
     }
-    throw new QuorateError(
-      "configuration",
-      `${this.#where} is neither UTF-8 nor UTF-16, see line ${this.#lineCount + 1}: save it as UTF-8`,
-    );
+    // UTF-16 without a mark, UTF-32, and binary data often decode without an error.
+    if (part.includes("\0")) throw this.#error(notText);
+    this.#text += part;
+    if (this.#text.length > LINE_LENGTH_MAX) throw this.#error("is longer than 128 MiB");
+    return part;
+  }
+
+  #error(problem: string): QuorateError {
+    return new QuorateError("configuration", `${this.#where}: line ${this.#lineNumber} ${problem}`);
   }
 }
 
@@ -179,17 +154,6 @@ export class LineDecoder {
  */
 function normalize(text: string): string {
   return text.replaceAll(/\r{0,2}\n|\r/g, "\n").replaceAll(/(?<=^|\n)\ufeff+/g, "");
-}
-
-/**
- * Detects the encoding from the first two bytes. Without a byte-order mark, a zero byte among them means UTF-16, because every
- * format that is read here begins with an ASCII character.
- */
-function encodingOf([first, second]: Uint8Array): Encoding {
-  if (first === undefined || second === undefined) return "utf-8";
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return "utf-16be";
-  return "utf-8";
 }
 
 /** Returns the strings of a JSON array of passwords, or none if the text is anything else. */

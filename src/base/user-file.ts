@@ -5,7 +5,6 @@
 import { closeSync, createReadStream, fstatSync, openSync, readSync, statSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
 import { QuorateError, codeOf } from "./errors.ts";
-import { decodePemFile } from "./text.ts";
 
 /** The largest files are revocation lists of large CAs. A device such as /dev/urandom has no end. */
 const FILE_BYTES_MAX = 64 * 1024 * 1024;
@@ -23,6 +22,19 @@ const pendingPipeReads = new Map<string, Promise<Buffer>>();
 /** Certificates, keys and revocation lists: see `decodePemFile`. */
 export function readUserPem(path: string, where: string = path): Buffer {
   return decodePemFile(readUserBytes(path, where));
+}
+
+/**
+ * Returns a PEM file in a form that OpenSSL can read, and anything else, such as DER, unchanged. PEM is ASCII, so it needs no
+ * decoder: all other bytes belong to comments or to the file's encoding, and are dropped. Two blocks share a line if `cat` joined
+ * them and the first file has no newline at its end.
+ */
+export function decodePemFile(bytes: Uint8Array): Buffer {
+  const ascii = Buffer.from(bytes)
+    .toString("latin1")
+    .replaceAll(/[^\t\n\r -~]/g, "");
+  if (!ascii.includes("-----BEGIN ")) return Buffer.from(bytes);
+  return Buffer.from(ascii.replaceAll(/\r+\n?|(?<=-----)(?=-----BEGIN )/g, "\n"));
 }
 
 /** Returns the file's bytes without decoding them. Blocks until a pipe ends. */

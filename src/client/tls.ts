@@ -13,8 +13,7 @@ import {
   TLSSocket,
 } from "node:tls";
 import { ChannelCredentials, credentials, type VerifyOptions } from "@grpc/grpc-js";
-import { decodePemFile } from "../base/text.ts";
-import { readUserPem } from "../base/user-file.ts";
+import { decodePemFile, readUserPem } from "../base/user-file.ts";
 import { findRejection, openSslReason, parseCertificates } from "../x509/chain.ts";
 import { findNameError } from "../x509/hosts.ts";
 import { leafOf } from "../x509/shown.ts";

@@ -11,6 +11,5 @@ export function savedForms(text: string): ReadonlyMap<string, Buffer> {
     ["blank lines at the end", Buffer.from(`${windows}\r\n \r\n`)],
     ["UTF-16 as PowerShell writes it", utf16(`\ufeff${windows}`)],
     ["UTF-16, big-endian", utf16(`\ufeff${text}`).swap16()],
-    ["UTF-16 without a mark", utf16(text)],
   ]);
 }

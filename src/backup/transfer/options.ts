@@ -4,8 +4,8 @@
  */
 import type { RestoreTarget } from "../../archive/restore-point.ts";
 import { parseTime } from "../../base/time-text.ts";
-import { decodeLoosely } from "../../base/text.ts";
-import { readUserBytes } from "../../base/user-file.ts";
+import { decodeText } from "../../base/text.ts";
+import { decodePemFile, readUserBytes } from "../../base/user-file.ts";
 import type { FlagValues } from "../../process/flag.ts";
 import { ArchiveStore } from "../archiver/archive-store.ts";
 import type { FetchOptions } from "../archiver/fetch.ts";
@@ -44,8 +44,10 @@ export function required<Name extends string>(
 function readFileOfFlag(options: StoreOptions, name: "gcs-key-file" | "s3-ca-file"): string | null {
   const path = options[name];
   if (path === null) return null;
+  const where = `--${name}=${path}`;
   try {
-    return decodeLoosely(readUserBytes(path, `--${name}=${path}`));
+    const bytes = readUserBytes(path, where);
+    return name === "s3-ca-file" ? decodePemFile(bytes).toString() : decodeText(where, bytes);
   } catch (thrown) {
     return misconfigured(toFailure(thrown).message);
   }

@@ -32,6 +32,7 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/base/checksum.ts": ["node:zlib"],
   "src/base/koffi.ts": ["node:module"],
   "src/base/secrets.ts": ["node:crypto"],
+  "src/base/text.ts": ["@exodus/bytes/encoding-lite.js"],
   "src/base/user-file.ts": ["node:fs", "node:fs/promises"],
   "src/process/": ["src/base/", "node:*", "pino", "prom-client"],
   "src/raft/": ["src/base/"],

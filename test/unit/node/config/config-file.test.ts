@@ -119,13 +119,10 @@ describe("a configuration file", () => {
 
   it("is accepted in the encodings and with the line ends that editors write", () => {
     const text = "# f\u00fcr eins\nname: eins\nmax-txn-ops: 7\n";
-    const utf16 = Buffer.from(text, "utf16le");
     const files: Readonly<Record<string, string | Uint8Array>> = {
       "a byte-order mark": `\ufeff${text}`,
       "UTF-16, little-endian": Buffer.from(`\ufeff${text}`, "utf16le"),
       "UTF-16, big-endian": Buffer.from(`\ufeff${text}`, "utf16le").swap16(),
-      "UTF-16 without a mark": utf16,
-      "UTF-16, big-endian, without a mark": Buffer.from(utf16).swap16(),
       "CR and LF": text.replaceAll("\n", "\r\n"),
       "CR alone": text.replaceAll("\n", "\r"),
     };
@@ -198,7 +195,11 @@ describe("a configuration file", () => {
     ["name: a\n\thash: 1", /^FILE is not YAML: .*line 2/],
     ["# x\nname:\u00a0a\ndata-dir: b", /line 2 has the character U\+00A0/],
     ["# x\nname = a", /must be a mapping .* in line 2$/],
-    [Buffer.from("name: a\ndata-dir: /f\xfcr", "latin1"), /neither UTF-8 nor UTF-16, see line 2/],
+    [
+      Buffer.from("name: a\ndata-dir: /f\xfcr", "latin1"),
+      /line 2 is not UTF-8 text: save it as UTF-8/,
+    ],
+    [Buffer.from("name: a\n", "utf16le"), /line 1 is not UTF-8 text/],
     ["peer-transport-security:\n  cert-fiel: a", /^line 2 .*cert-fiel: did you mean cert-file\?$/],
     ["client-transport-security: {client-cert-auht: true}", /did you mean client-cert-auth\?$/],
     ["peer-transport-security: {peer-client-cert-auth: true}", /did you mean client-cert-auth\?$/],

@@ -92,6 +92,11 @@ describe("a file in any form", () => {
       assert.ok(credentials.kind === "key");
       assert.deepEqual(JSON.parse(credentials.json), { type: "é" }, form);
     }
+    const latin = fileWith("key", Buffer.from('{"type":"é"}', "latin1"));
+    assert.throws(
+      () => gcsCredentials(transferOptions([`--gcs-key-file=${latin}`])),
+      /--gcs-key-file=.*key: line 1 is not UTF-8/,
+    );
     t.after(() => delete process.env["AWS_ACCESS_KEY_ID"]);
     process.env["AWS_ACCESS_KEY_ID"] = "\ufeffid\r\n";
     (await openStore(transferOptions(["--store=claim", `--claim-root=${scene.folder}`]))).close();
@@ -109,6 +114,11 @@ describe("a file in any form", () => {
       process.env["KUBECONFIG"] = files.join(delimiter);
       assert.equal(new Credentials({}, new VirtualTime()).namespace, "n", form);
     }
+    const latin = fileWith("latin", Buffer.from(`${clusters}${contexts}# é`, "latin1"));
+    assert.throws(
+      () => new Credentials({ kubeconfig: latin }, new VirtualTime()),
+      /latin: line 8 is not UTF-8/,
+    );
     const kubeconfig = fileWith("broken", "token: hunter2\n  a: [");
     assert.throws(
       () => new Credentials({ kubeconfig }, new VirtualTime()),

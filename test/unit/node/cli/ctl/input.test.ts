@@ -60,7 +60,8 @@ describe("the input of quorate ctl", () => {
 
   it("load and txn write nothing of an input with a mistake, and name it", async () => {
     const cases = [
-      [Buffer.from(keys, "latin1"), /input is neither UTF-8 nor UTF-16, see line 1/],
+      [Buffer.from(keys, "latin1"), /input: line 1 is not UTF-8 text: save it as UTF-8/],
+      [Buffer.from(keys, "utf16le"), /input: line 1 is not UTF-8/],
       [`${keys}{"key":"/c"`, /input: line 3 is not a key/],
       [`${keys}{"key":"/c","value":"\\ud800"}`, /input: line 3 is not a key/],
       [`${keys}{"key":"/c","valueBase64":"QUJDR"}`, /input: line 3 is not a key/],
@@ -74,7 +75,7 @@ describe("the input of quorate ctl", () => {
       }
     }
     const txn = await ctl("txn", Buffer.from("\nput /a café\n\n\n", "latin1"));
-    assert.match(txn.stderr, /standard input is neither UTF-8 nor UTF-16, see line 2/);
+    assert.match(txn.stderr, /standard input: line 2 is not UTF-8/);
     assert.equal((await ctl("get / --prefix")).stdout, "");
   });
 
@@ -109,12 +110,13 @@ describe("the input of quorate ctl", () => {
     const latin = Buffer.from("café\n", "latin1");
     await logIn("marked", Buffer.from("\ufeffpw\n"));
     await logIn("latin", latin);
-    assert.match((await ctl("user get latin --user=latin", latin)).stderr, /neither UTF-8/);
+    await logIn("root", Buffer.from("sécret\r\n", "utf16le"));
+    assert.match((await ctl("user get latin --user=latin", latin)).stderr, /is not UTF-8/);
     assert.equal((await ctl("user get latin --user=latin", "caf\ufffd\n")).code, 0);
-    await assert.rejects(logIn("root", latin), /FILE is neither UTF-8 nor UTF-16/);
+    await assert.rejects(logIn("root", latin), /FILE: line 1 is not UTF-8/);
     await assert.rejects(logIn("root", Buffer.from("\n")), /FILE has no password/);
     const added = await ctl("user add other", Buffer.concat([latin, latin]));
-    assert.match(added.stderr, /standard input is neither UTF-8 nor UTF-16/);
+    assert.match(added.stderr, /standard input: line 1 is not UTF-8/);
     await assert.rejects(logIn("root", Buffer.from("wrong\n")), /authentication failed/);
   });
 });
