@@ -12,7 +12,7 @@ export function readSchema(folder: string): Schema {
   );
 }
 
-/** Throws if a name is defined twice, a type is unknown, or a field number is out of range or used twice. */
+/** Throws if a name is defined twice, a type is unknown, or a field number is out of range. */
 export function buildSchema(files: readonly ProtoFile[]): Schema {
   const types = new Map<string, { file: string; type: MessageType | EnumType }>();
   for (const file of files) {
@@ -32,13 +32,10 @@ export function buildSchema(files: readonly ProtoFile[]): Schema {
 function checkField(schema: Schema, file: string, type: MessageType, field: Field): void {
   const where = `${file}: ${type.name}.${field.name}`;
   if (field.number < 1 || field.number >= 2 ** 29) throw new Error(`${where}: bad field number`);
-  const same = type.fields.filter(({ number }) => number === field.number);
-  if (same.length > 1) throw new Error(`${where}: field number ${field.number} is used twice`);
   // `id` is the field option `[(id) = true]`, which makes the value a bigint instead of a number.
   if (field.id && field.type !== "int64" && field.type !== "uint64") {
     throw new Error(`${where}: only a 64-bit integer is an id`);
   }
-  if (field.repeated && field.oneof !== null) throw new Error(`${where}: repeated in a oneof`);
   if (!isScalar(field.type)) resolve(schema, field.type, type.name);
 }
 

@@ -61,7 +61,14 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/lease/": ["src/base/", ...BACKEND_INTERFACE],
   "src/auth/": ["src/base/", "node:crypto", ...BACKEND_INTERFACE],
   "src/api/": ["src/base/"],
-  "src/api/generate/": ["src/base/", "node:fs", "node:path", "node:url", "node:process"],
+  "src/api/generate/": [
+    "src/base/",
+    "protobufjs",
+    "node:fs",
+    "node:path",
+    "node:url",
+    "node:process",
+  ],
   "src/state-machine/": [
     "src/base/",
     "src/api/",

@@ -35,12 +35,28 @@ describe("generate", () => {
 
 describe("parseProto", () => {
   it("reports an error with file and line", () => {
-    const source = 'syntax = "proto3";\npackage p;\nmessage M {\n  optional bool a = 1;\n}\n';
-    assert.throws(() => parseProto("m.proto", source), /m\.proto:4: unexpected "a", expected "="/);
+    const source = 'syntax = "proto3";\npackage p;\nmessage M {\n  bool a 1;\n}\n';
+    assert.throws(() => parseProto("m.proto", source), /m\.proto: .*line 4/);
+  });
+
+  it("rejects what the codecs cannot encode", () => {
+    const parse = (body: string): unknown => parseProto("m.proto", `syntax = "proto3"; ${body}`);
+    for (const field of [
+      "optional bool a = 1;",
+      "map<string, bool> a = 1;",
+      "repeated bool a = 1 [packed = false];",
+    ])
+      assert.throws(() => parse(`message M { ${field} }`), /M\.a: .* not supported/, field);
+    assert.throws(() => parse("message M { oneof o { repeated bool a = 1; } }"), /illegal/);
+    assert.throws(
+      () => parse('service S { rpc A(M) returns (M) { option (rets) = "/a"; } }'),
+      /unknown option \(rets\)/,
+    );
   });
 
   it("sorts fields by number, including those of oneofs", () => {
-    const source = "message M { bool c = 3; oneof o { bool a = 1; } bool b = 2; }";
+    const source =
+      'syntax = "proto3"; message M { bool c = 3; oneof o { bool a = 1; } bool b = 2; }';
     const [type] = parseProto("m.proto", source).types;
     assert.ok(type?.kind === "message");
     assert.deepEqual(
@@ -55,13 +71,14 @@ describe("parseProto", () => {
 });
 
 describe("buildSchema", () => {
-  const build = (body: string): unknown => buildSchema([parseProto("m.proto", body)]);
+  const build = (body: string): unknown =>
+    buildSchema([parseProto("m.proto", `syntax = "proto3"; ${body}`)]);
 
   it("rejects unknown types, duplicate names, and field numbers that are out of range or used twice", () => {
-    assert.throws(() => build("message M { bool a = 1; bool b = 1; }"), /used twice/);
+    assert.throws(() => build("message M { bool a = 1; bool b = 1; }"), /duplicate id 1/);
     assert.throws(() => build("message M { bool a = 0; }"), /bad field number/);
     assert.throws(() => build("message M { N a = 1; }"), /unknown type N/);
-    assert.throws(() => build("message M {} message M {}"), /defined twice/);
+    assert.throws(() => build("message M { enum N { A = 0; } } message N {}"), /defined twice/);
   });
 
   it("rejects the option `id` for anything but a 64-bit integer", () => {
