@@ -18,7 +18,7 @@ import type { Key } from "../base/bytes.ts";
 import { runAtOnce } from "../base/generators.ts";
 import { Bucket } from "../backend/buckets.ts";
 import type { BucketWriter } from "../backend/backend.ts";
-import { ExpiryHeap, heapEntry, type HeapEntry } from "./expiry-heap.ts";
+import { Heap, heapEntry, type HeapEntry } from "../base/heap.ts";
 import { LateDeletes } from "./late-deletes.ts";
 import { LeaseKeys, type PermittedKeys } from "./lease-keys.ts";
 import { decodeLease, encodeLease, type LeaseRecord, toLeaseKey } from "./lease-record.ts";
@@ -177,9 +177,9 @@ export class Lessor {
   readonly #detached = new LateDeletes(this.#leaseOfKey);
   #primary = false;
   /** Deadlines of leases whose revoke is not proposed yet; empty unless this member leads. See also `#promotion`. */
-  readonly #expiries = new ExpiryHeap<Lease>();
+  readonly #expiries = new Heap<Lease>();
   /** The times at which the leases' next checkpoints are due; also empty unless this member leads. */
-  readonly #checkpoints = new ExpiryHeap<Lease>();
+  readonly #checkpoints = new Heap<Lease>();
   /** Leases whose revoke is proposed, at most `REVOKES_IN_FLIGHT`. */
   readonly #revoking = new Map<bigint, PendingRevoke>();
   #promotion: Promotion | null = null;

@@ -6,7 +6,7 @@ import * as fc from "fast-check";
 import { BackendBuffer } from "../../../../src/backend/buffer.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
 import type { Key } from "../../../../src/base/bytes.ts";
-import { ExpiryHeap, heapEntry } from "../../../../src/lease/expiry-heap.ts";
+import { Heap, heapEntry } from "../../../../src/base/heap.ts";
 import { Lessor } from "../../../../src/lease/lessor.ts";
 import { runs } from "../../../support/runs.ts";
 
@@ -89,7 +89,7 @@ describe("Lessor against a map", () => {
   });
 });
 
-describe("ExpiryHeap against a sorted list", () => {
+describe("Heap against a sorted list", () => {
   it("always has the earliest time on top", async () => {
     const item = fc.nat(9);
     const move = fc.oneof(
@@ -105,7 +105,7 @@ describe("ExpiryHeap against a sorted list", () => {
     );
     await fc.assert(
       fc.property(fc.array(move, { maxLength: 80 }), (moves) => {
-        const heap = new ExpiryHeap<number>();
+        const heap = new Heap<number>();
         const entries = Array.from({ length: 10 }, (_, each) => heapEntry(each));
         const times = new Map<number, number>();
         for (const action of moves) {

@@ -1,13 +1,10 @@
-/**
- * A binary min-heap, in which `lessor.ts` orders leases by their deadline, and by the time of their next checkpoint. Each entry
- * knows its position, so that it can be moved without a search.
- */
-import { assert } from "../base/assert.ts";
+/** A binary min-heap that orders items by a time. Each entry knows its position, so that it can be moved without a search. */
+import { assert } from "./assert.ts";
 
 /** An item with a time. It belongs to at most one heap at a time, and only that heap changes its fields. */
 export interface HeapEntry<T> {
   readonly item: T;
-  /** The time, in monotonic milliseconds. It is valid only while the entry is in the heap, which `timeOf` checks. */
+  /** The time, or any number that grows with it. It is valid only while the entry is in the heap, which `timeOf` checks. */
   at: number;
   /** Index in the heap. Outdated once the entry has left the heap, because `clear` does not visit the entries. */
   position: number;
@@ -17,7 +14,7 @@ export function heapEntry<T>(item: T): HeapEntry<T> {
   return { item, at: Infinity, position: 0 };
 }
 
-export class ExpiryHeap<T> {
+export class Heap<T> {
   #entries: HeapEntry<T>[] = [];
 
   get size(): number {
