@@ -445,7 +445,7 @@ export class Call
       // A second message in the last frame is ignored.
     } else if (this.#keptRequest !== null) {
       this.#finish(Status.internal, "grpc: more than one message in a unary request");
-    } else if (this.#stream.remoteEnded && this.#stream.lane?.hasRoom !== false) {
+    } else if (this.#stream.remoteEnded && this.#stream.lane?.mayBegin(this.#stream) !== false) {
       this.#runHandler(message);
     } else if (this.onMessageMemoryChange(UNBEGUN_CALL_BYTES + message.length)) {
       this.#keptRequest = Buffer.from(message);
@@ -458,7 +458,7 @@ export class Call
     if (this.#wasHandlerCalled) return;
     if (this.#keptRequest === null)
       this.#finish(Status.internal, "grpc: no message in a unary request");
-    else if (lane === null || lane.hasRoom) this.onTurn();
+    else if (lane === null || lane.mayBegin(this.#stream)) this.onTurn();
     else if (lane.mayWait) this.#host.intake.awaitTurn(this.#stream);
     else this.#host.engine.intake.limits.reject(this);
   }

@@ -18,6 +18,7 @@
  * ```
  */
 import { assertDefined } from "../base/assert.ts";
+import type { HeapEntry } from "../base/heap.ts";
 import type { Lane, Need } from "./receive/lane.ts";
 import type { Backlog } from "./send/backlog.ts";
 import { ByteCallbacks } from "./send/byte-callbacks.ts";
@@ -114,6 +115,8 @@ export class Stream {
   lane: Lane<Stream> | null = null;
   /** What the stream waits for in its lane. */
   need: Need | null = null;
+  /** The stream's place in its lane's queue. Null until it first has to wait. */
+  place: HeapEntry<Stream> | null = null;
   /** Whether the consumer wants no more data for now, so that the stream gets no window back. */
   isPaused = false;
   /** Whether the client has ended its half of the stream. */

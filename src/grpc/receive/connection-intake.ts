@@ -182,7 +182,7 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
     if (this.#hasFullWindows() || fitsWindow || isSmall) {
       this.#setNeed(stream, null);
       this.#maybeReturnStreamWindow(stream);
-    } else if (mayWait) this.#setNeed(stream, stream.bodyBytes === 0 ? "window" : "rest");
+    } else if (mayWait) this.#setNeed(stream, "window");
     else this.#widenStream(stream, wantedBytesOf(stream));
   }
 

@@ -1,25 +1,32 @@
 /**
  * The calls of one method on one connection. Each method has its own lane, so that a renewal, an unlock, or a get never waits
- * behind the connection's imports, lists, or lock requests.
+ * behind the connection's imports, lists, or lock requests. Within a lane, calls get their turns in the order in which they were
+ * opened. A call whose bytes are still on their way does not hold up the later ones.
  */
+import { Heap, type HeapEntry, heapEntry } from "../../base/heap.ts";
 import type { ConnectionShare } from "../connection-share.ts";
 import { ASSURED_CALLS_BYTES } from "../limits.ts";
 
-/** A stream waits for the beginning of its call, for the window for the rest of its message, or for any window at all. */
-export type Need = "begin" | "rest" | "window";
+/** A stream waits for the beginning of its call, or for the window that its message needs. */
+export type Need = "begin" | "window";
 
-/** The calls that have most in memory already come first. */
-const NEEDS: readonly Need[] = ["begin", "rest", "window"];
+/** What a lane needs of a stream. `Stream` documents the fields. */
+export interface LaneStream<Stream> {
+  readonly id: number;
+  need: Need | null;
+  place: HeapEntry<Stream> | null;
+}
 
-export class Lane<Stream extends { need: Need | null }> {
+export class Lane<Stream extends LaneStream<Stream>> {
   readonly isUnary: boolean;
   /** False if the lane's calls await other clients, or their service limits them. They then never wait here. */
   readonly mayWait: boolean;
   readonly #share: ConnectionShare;
   /** The memory of the running calls and the admitted messages. `#share` counts the part above `ASSURED_CALLS_BYTES`. */
   #bytes = 0;
-  /** Null while no stream waits. */
-  #waiting: Record<Need, Set<Stream>> | null = null;
+  readonly #waiting: Heap<Stream> = new Heap();
+  /** The messages of streaming calls that have had to wait. Each gets a new place, or else the oldest stream would always win. */
+  #messageCount = 0;
 
   constructor(share: ConnectionShare, traits: { isUnary: boolean; mayWait: boolean }) {
     this.#share = share;
@@ -28,12 +35,13 @@ export class Lane<Stream extends { need: Need | null }> {
   }
 
   get isWaiting(): boolean {
-    return this.#waiting !== null;
+    return this.#waiting.size > 0;
   }
 
   /** Whether a call whose request has arrived may begin without waiting. */
-  get hasRoom(): boolean {
-    if (this.#waiting !== null && this.#waiting.begin.size > 0) return false;
+  mayBegin(stream: Stream): boolean {
+    const first = this.#waiting.peek();
+    if (first !== undefined && first.at < stream.id) return false;
     return this.isAssured(0) || this.#share.hasRoom;
   }
 
@@ -51,17 +59,13 @@ export class Lane<Stream extends { need: Need | null }> {
 
   /** Returns the stream whose turn it is. */
   peek(): Stream | undefined {
-    for (const need of NEEDS) for (const stream of this.#waiting?.[need] ?? []) return stream;
-    return undefined;
+    return this.#waiting.peek()?.item;
   }
 
-  /** Sets what a stream of this lane waits for. It keeps its place if that has not changed. */
   setNeed(stream: Stream, need: Need | null): void {
-    if (need === stream.need) return;
-    const waiting = (this.#waiting ??= { begin: new Set(), rest: new Set(), window: new Set() });
-    if (stream.need !== null) waiting[stream.need].delete(stream);
-    if (need !== null) waiting[need].add(stream);
+    const place = (stream.place ??= heapEntry(stream));
     stream.need = need;
-    if (NEEDS.every((each) => waiting[each].size === 0)) this.#waiting = null;
+    if (need === null) this.#waiting.remove(place);
+    else this.#waiting.set(place, this.isUnary ? stream.id : ++this.#messageCount);
   }
 }

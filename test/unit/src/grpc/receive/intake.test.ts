@@ -139,6 +139,22 @@ describe("a server without memory for large requests", () => {
     await client.until(() => windowsOf(client).at(-1) === STREAM_WINDOW_BYTES, "large windows");
   });
 
+  it("begins the calls of one method in their order, whatever their sizes", async () => {
+    await start();
+    const client = await join();
+    await press(client, [1, 3]);
+    const numbered = (id) => unaryRequest(id, "/t.T/Hold", SMALL, [["id", `${id}`]]);
+    client.write(...idsFrom(5, 20).map(numbered));
+    await sync(client);
+    assert.equal(echo.held.length, 0);
+    client.write(...[1, 3].map((id) => frame(FrameType.rstStream, 0, id, Buffer.alloc(4))));
+    await answer(client, 20);
+    assert.deepEqual(
+      echo.held.map((call) => Number(call.header("id"))),
+      idsFrom(5, 20),
+    );
+  });
+
   it("leaves an idle stream a window, however much it has sent before", async () => {
     await start();
     const client = await join();
