@@ -114,6 +114,17 @@ export class FairQueue<Item> {
     return client === undefined ? undefined : this.#serve(client);
   }
 
+  /** Like `shift`, but passes over each connection whose first item is not accepted. Such a connection keeps its place. */
+  shiftIf(accepts: (item: Item) => boolean): Item | undefined {
+    for (const client of this.#clients) {
+      for (const lane of client.lanes) {
+        const { item } = assertDefined(lane.entries[0], "a lane has items");
+        if (accepts(item)) return this.#serve(client, lane);
+      }
+    }
+    return undefined;
+  }
+
   /** Like `peek`, among the clients whose items cost at most `costMax` together. */
   peekLight(costMax: number): Item | undefined {
     return firstOf(this.#lightClient(costMax)?.lanes)?.entries[0]?.item;
@@ -191,8 +202,10 @@ export class FairQueue<Item> {
     return undefined;
   }
 
-  #serve(client: Client<Item>): Item {
-    const lane = assertDefined(firstOf(client.lanes), "a client has lanes");
+  #serve(
+    client: Client<Item>,
+    lane: Lane<Item> = assertDefined(firstOf(client.lanes), "a client has lanes"),
+  ): Item {
     const { item, cost } = assertDefined(lane.entries.shift(), "a lane has items");
     this.#charge(client.lanes, lane, cost);
     this.#charge(this.#clients, client, cost);

@@ -1,7 +1,7 @@
 /**
  * Counts the memory that one kind of call uses, and applies the rule that holds for all kinds:
  *
- * - A call waits while the account has no room. Clients take turns.
+ * - A call waits while its connection has no room (`ConnectionShare`). Clients take turns.
  * - If a holder's client has stopped while other calls wait, the holder first frees what can be read again.
  * - A holder gives way only if its client has stopped for a long time, and meanwhile no waiting call got its turn, or a
  *   compaction has waited for it.
@@ -19,7 +19,10 @@ export interface Waiter {
   resume(): void;
   /** Absent if any free byte of the account is enough. */
   hasRoom?(): boolean;
-  /** Whether room would be of no use now, because the waiter's own client does not read. */
+  /**
+   * Whether room would be of no use now, because the waiter's own client does not read. Only a waiter that has this method lets
+   * later ones of its connection pass.
+   */
   awaitsClient?(): boolean;
 }
 
@@ -27,7 +30,7 @@ export interface Waiter {
 export interface Holder {
   /** Changes whenever the client has finished a part. Null while the call waits for the member. */
   readonly progress: number | null;
-  /** Changes whenever the client reads anything. A client that is merely slow is set aside, but does not give way. */
+  /** Changes whenever the client reads anything. A client that is merely slow does not give way. */
   readonly readProgress?: number;
   readonly heldBytes: number;
   readonly delaysCompaction?: boolean;
@@ -55,6 +58,8 @@ interface Stall {
 export interface ClientBytes {
   readonly key: string;
   bytes: number;
+  /** The bytes of each connection that has any, by its address. */
+  readonly connections: Map<string, number>;
 }
 
 /** The default of --grpc-keepalive-timeout, after which a silent client also loses its connection. */
@@ -67,8 +72,10 @@ const WAITERS_PER_MS = 100;
 
 export class MemoryAccount {
   readonly bytesMax: number;
+  /** The part of `bytesMax` that clients divide. If flow control slows them down, the rest is for what is already on its way. */
+  readonly sharedBytesMax: number;
   bytes = 0;
-  /** The clients that have a large part of the bytes, by `clientOf`. */
+  /** The clients that have bytes, by `clientOf`. */
   readonly clients: Map<string, ClientBytes> = new Map();
   readonly #patienceMs: number;
   readonly #slowedAtBytes: number;
@@ -91,6 +98,7 @@ export class MemoryAccount {
   ) {
     this.#slowedAtBytes = slowedAtBytes;
     this.bytesMax = bytesMax;
+    this.sharedBytesMax = Math.min(bytesMax, 2 * slowedAtBytes);
     this.#patienceMs = patienceMs;
   }
 
@@ -136,22 +144,33 @@ export class MemoryAccount {
   readonly #resumeWaiters = (): void => {
     this.#isWakeScheduled = false;
     const passed: Waiter[] = [];
+    const blocked = new Set<Waiter>();
+    const mayLeave = (waiter: Waiter): boolean => {
+      if (blocked.has(waiter)) return false;
+      if (waiter.awaitsClient !== undefined || this.#mayResume(waiter)) return true;
+      blocked.add(waiter);
+      return false;
+    };
     for (let left = this.#waiting.size; left > 0; left--) {
-      const waiter = this.#waiting.peek();
-      if (waiter === undefined || (waiter.hasRoom === undefined && this.freeBytes <= 0)) break;
-      this.#waiting.shift();
-      if (waiter.caller.ended === true) waiter.resume();
-      else if (waiter.hasRoom?.() === false) passed.push(waiter);
+      const waiter = this.#waiting.shiftIf(mayLeave);
+      if (waiter === undefined) break;
+      if (!this.#mayResume(waiter)) passed.push(waiter);
       else {
-        this.#stuckMs = 0;
+        if (waiter.caller.ended !== true) this.#stuckMs = 0;
         waiter.resume();
       }
     }
     for (const waiter of passed) this.#waiting.push(waiter.caller, waiter);
-    this.#passedCount = passed.length;
+    this.#passedCount = passed.length + blocked.size;
     this.#areAllAwaitingClients =
-      passed.length > 0 && passed.every((waiter) => waiter.awaitsClient?.() === true);
+      passed.length > 0 &&
+      blocked.size === 0 &&
+      passed.every((waiter) => waiter.awaitsClient?.() === true);
   };
+
+  #mayResume(waiter: Waiter): boolean {
+    return waiter.caller.ended === true || (waiter.hasRoom?.() ?? this.freeBytes > 0);
+  }
 
   addHolder(holder: Holder): void {
     const times = { stalledMs: 0, unreadMs: 0, compactionMs: 0, setAsideMs: SET_ASIDE_MS };

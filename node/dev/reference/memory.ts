@@ -3,8 +3,7 @@ import { BUDGETS } from "../../../src/api/memory-budgets.ts";
 import { code, GENERATED, page, table } from "./markdown.ts";
 
 const INTRODUCTION = `The metrics \`quorate_budget_…\` show these budgets. [Share a cluster](../tenants.md#when-memory-is-short) has the rule that all of them
-follow, and [Settings](settings.md#memory-budgets) their sizes under a memory limit. Of \`proposals\`, \`lock-waiters\`, and \`unsent\`, a client gets half
-of what the others leave, and one connection a third.`;
+follow, and [Settings](settings.md#memory-budgets) their sizes under a memory limit.`;
 
 export function memoryPage(): string {
   return page(
