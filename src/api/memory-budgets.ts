@@ -48,7 +48,7 @@ export const ACCOUNTS: Readonly<Record<AccountName, Budget>> = {
     bytesOf: (sizes) => sizes.incompleteRequestBytes,
     size: "half of the memory beyond 128 MiB, up to 256 MiB",
     whenFull:
-      "Flow control slows clients down at a quarter. The whole is the last limit: a connection with more than one request in it is rejected first",
+      "Flow control slows clients down at a quarter, and large uploads wait for room in one half. The whole is the last limit: a connection with more than one request in it is rejected first",
     slowedAtShare: 1 / 4,
   },
   calls: {
@@ -71,7 +71,7 @@ export const ACCOUNTS: Readonly<Record<AccountName, Budget>> = {
     // Data that is read from disk together arrives together, and blocks the event loop while it is copied.
     bytesOf: () => 8 * MIB,
     size: "8 MiB",
-    whenFull: "Such reads wait. Each connection may always have one",
+    whenFull: "Such reads wait",
     isOftenFull: true,
   },
   responses: {
@@ -79,7 +79,8 @@ export const ACCOUNTS: Readonly<Record<AccountName, Budget>> = {
     holds: "responses of over 128 KiB, until their last part is sent",
     bytesOf: (sizes) => sizes.responseBudgetBytes,
     size: "`--response-budget-bytes`",
-    whenFull: "Large responses wait",
+    whenFull:
+      "Large responses wait. Before that, they keep fewer values in memory, and read the others while they are sent",
   },
   readAhead: {
     label: "read-ahead",

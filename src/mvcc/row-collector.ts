@@ -5,7 +5,7 @@
  *
  * A row needs its record, which is the encoded KeyValue. A record is identified by `main`, the revision of its write, and `sub`,
  * the number of the change within that write. It is in one of three places:
- * - In memory. It is copied at once.
+ * - In memory. It is copied at once, unless the response is full and the record is on disk too.
  * - In a value file. It stays there until it is sent.
  * - In LevelDB. Its row is called "missing", and stays empty until `load` fills it. Missing rows are loaded in the order of
  *   revisions, which is their order on disk, so that each of LevelDB's blocks is read once. Once the response is full, only
@@ -84,7 +84,7 @@ export class RowCollector implements RowTarget {
       const at = rows.place(rows.addRow(), headSize(keySize, create, main, version));
       const keyAt = writeHeadExceptKey(rows.open, at, keySize, create, main, version);
       leaf.keys.copyTo(slot, rows.open, keyAt);
-    } else if (cached !== null) {
+    } else if (cached !== null && !rows.isFull) {
       const at = rows.place(rows.addRow(), cached.size);
       cached.copyTo(rows.open, at);
     } else {

@@ -67,21 +67,24 @@ export class RowFields {
   #isReleased = false;
   readonly #onHeld: (bytes: number) => void;
   readonly #heldBytesMax: number;
+  readonly #keptBytesMax: number;
   /** The call in whose turns the rows are read; undefined for upkeep. */
   readonly caller: (Caller & { readonly ended?: boolean }) | undefined;
   #sortBytes = 0;
   /** The tag of each row, or 0 if it keeps its first byte. Null unless `setTag` has changed one. */
   #tags: Uint8Array | null = null;
 
-  /** `onHeld` is called with each change of `heldBytes`. `heldBytesMax` is for `isFull` and `throwIfTooLarge`. */
+  /** `onHeld` is called with each change of `heldBytes`. `heldBytesMax` is for `throwIfTooLarge`, and `keptBytesMax` for `isFull`. */
   constructor(
     onHeld: (bytes: number) => void = () => {},
     heldBytesMax: number = Infinity,
     caller?: Caller & { readonly ended?: boolean },
+    keptBytesMax: number = Infinity,
   ) {
     this.caller = caller;
     this.#onHeld = onHeld;
     this.#heldBytesMax = heldBytesMax;
+    this.#keptBytesMax = keptBytesMax;
   }
 
   /** Whether all rows have been taken. */
@@ -89,9 +92,9 @@ export class RowFields {
     return this.taken === this.count;
   }
 
-  /** Whether further rows from LevelDB must be filed. This leaves half of the limit for the places of rows, and for sorts. */
+  /** Whether further rows from LevelDB must be filed. */
   get isFull(): boolean {
-    return this.heldBytes > this.#heldBytesMax / 2;
+    return this.heldBytes > this.#keptBytesMax;
   }
 
   throwIfReleased(): void {

@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import { copyBytes } from "../../../src/base/bytes.ts";
+import { ConnectionShare } from "../../../src/grpc/connection-share.ts";
 import type {
   ServerCall,
   StreamCall,
@@ -12,12 +13,13 @@ import type {
   UnaryCall,
 } from "../../../src/grpc/service.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
+import { WINDOW_BYTES } from "../../peer/dialer.ts";
 import type { RpcContext } from "../context.ts";
 import type { ArrivedCall } from "../routing/facts.ts";
 import { DeferredStream } from "../waiting-messages.ts";
 import type { Outbound } from "./relayed-call.ts";
 import { type Move, RelayedStream } from "./relayed-stream.ts";
-import { RelayedUnary } from "./relayed-unary.ts";
+import { heldBytesOf, RelayedUnary } from "./relayed-unary.ts";
 
 const DRAIN_POLL_MS = 20;
 /** The responses that wait at the stand-in for more paused streams could fill their lane, and so hold up all other streams. */
@@ -50,7 +52,8 @@ export class Forwarder {
     const isShortWrite = !facts.isRead && !facts.isBulky;
     if (isShortWrite && facts.hasWaitedForCancel) return this.#send(facts, request, null);
     const { call } = facts;
-    const { responses } = this.#context.memory;
+    const share = new ConnectionShare(this.#context.memory.responses, call);
+    const bytes = heldBytesOf(facts.replyBytes);
     const kept = copyBytes(request);
     const reroute = (): void => {
       try {
@@ -66,17 +69,17 @@ export class Forwarder {
       facts.hasWaitedForCancel = true;
       setImmediate(reroute);
     } else if (call.hasBackpressure) call.onConnectionDrained(reroute);
-    else if (facts.isBulky && responses.freeBytes <= 0)
-      responses.wait({ caller: call, resume: reroute });
+    else if (facts.isBulky && !share.hasRoomFor(bytes)) share.awaitRoom(bytes, reroute);
     else this.#send(facts, kept, facts.isRead ? reroute : null);
   }
 
   /** Forwards a stream that cannot move, and so fails if the stand-in does. One that has had to wait goes back to `dispatch`. */
   fixedStream(facts: ArrivedCall<StreamCall>, dispatch: () => StreamReceiver): StreamReceiver {
     const { requests, responses } = this.#context.memory;
-    if (!facts.isBulky || responses.freeBytes > 0) return this.stream(facts, null);
+    const share = new ConnectionShare(responses, facts.call);
+    if (!facts.isBulky || share.hasRoomFor(WINDOW_BYTES)) return this.stream(facts, null);
     const stream = new DeferredStream(facts.call, requests);
-    responses.wait({ caller: facts.call, resume: () => stream.open(dispatch) });
+    share.awaitRoom(WINDOW_BYTES, () => stream.open(dispatch));
     return stream;
   }
 

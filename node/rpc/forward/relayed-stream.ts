@@ -8,6 +8,7 @@ import type {
   StreamPosition,
 } from "../../../src/api/gen/peer.ts";
 import type { Holder } from "../../../src/base/memory-account.ts";
+import { ConnectionShare } from "../../../src/grpc/connection-share.ts";
 import { UNREAD } from "../../../src/grpc/send/lost-reply.ts";
 import type { Status, StreamCall, StreamReceiver } from "../../../src/grpc/service.ts";
 import { fail } from "../../consensus/fail.ts";
@@ -39,6 +40,8 @@ export interface Move {
 export class RelayedStream extends RelayedCall<StreamCall> implements StreamReceiver, Holder {
   /** A large stream that cannot come back reserves its window in the account `responses`, so that it can always pause. */
   readonly heldBytes: number;
+  readonly #responses: ConnectionShare;
+  readonly #readAhead: ConnectionShare;
   readonly #move: Move | null;
   #responseCount = 0;
 
@@ -56,7 +59,9 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
     );
     this.#move = move;
     this.heldBytes = move === null && facts.isBulky ? WINDOW_BYTES : 0;
-    context.memory.responses.add(this.heldBytes);
+    this.#responses = new ConnectionShare(context.memory.responses, facts.call);
+    this.#readAhead = new ConnectionShare(context.memory.readAhead, facts.call);
+    this.#responses.add(this.heldBytes);
     if (this.heldBytes > 0) context.memory.responses.addHolder(this);
     this.#send({ head: this.buildHead({ position: move?.position ?? null, replyBytesMax: 0 }) });
   }
@@ -125,7 +130,7 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
   override onClosed(): void {
     super.onClosed();
     this.#endPause();
-    this.context.memory.responses.add(-this.heldBytes);
+    this.#responses.close();
     this.context.memory.responses.removeHolder(this);
   }
 
@@ -161,9 +166,8 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
     const { paused } = this.outbound;
     const bytesMax = call.hasBackpressure ? 0 : QUEUED_BYTES_MAX;
     if (call.queuedBytes <= bytesMax || paused.has(this)) return;
-    const { readAhead } = this.context.memory;
-    if (this.#move !== null && readAhead.freeBytes <= 0) return this.#drop();
-    readAhead.add(WINDOW_BYTES - this.heldBytes);
+    if (this.#move !== null && !this.#readAhead.hasRoom) return this.#drop();
+    this.#readAhead.add(WINDOW_BYTES - this.heldBytes);
     paused.set(this, performance.now());
     this.relay.pause();
     call.onDrained(bytesMax, () => {
@@ -173,8 +177,8 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
   }
 
   #endPause(): void {
-    if (this.outbound.paused.delete(this))
-      this.context.memory.readAhead.add(this.heldBytes - WINDOW_BYTES);
+    this.outbound.paused.delete(this);
+    this.#readAhead.add(-this.#readAhead.bytes);
   }
 
   #send(request: Partial<ForwardRequest>): void {

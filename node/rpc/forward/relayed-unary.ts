@@ -7,6 +7,7 @@
  */
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import type { ForwardResponse } from "../../../src/api/gen/peer.ts";
+import { ConnectionShare } from "../../../src/grpc/connection-share.ts";
 import type { Failure, Status, UnaryCall } from "../../../src/grpc/service.ts";
 import { fail } from "../../consensus/fail.ts";
 import { WINDOW_BYTES } from "../../peer/dialer.ts";
@@ -22,7 +23,7 @@ const RELAY_BYTES = 8 * 1024;
 const REQUEST_COPIES = 2;
 
 /** A relay holds at most its window and one part, however large the reply is. */
-function heldBytesOf(replyBytes: number): number {
+export function heldBytesOf(replyBytes: number): number {
   return Math.min(replyBytes, 2 * WINDOW_BYTES);
 }
 
@@ -31,7 +32,7 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
   readonly #reroute: (() => void) | null;
   readonly #requestBytes: number;
   readonly #connectionBytes: number;
-  #budgetBytes: number;
+  readonly #share: ConnectionShare;
   /** The size of a reply in parts. */
   #size = 0;
   #parts: RelayedParts | null = null;
@@ -50,10 +51,10 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
     this.#requestBytes = RELAY_BYTES + REQUEST_COPIES * request.length;
     // A reply with more than one value comes in parts, which do not queue in the connection.
     this.#connectionBytes = Math.min(reservedBytes, context.config.maxRequestBytes);
-    this.#budgetBytes = isBulky ? heldBytesOf(reservedBytes) : 0;
+    this.#share = new ConnectionShare(context.memory.responses, call);
     call.countKept?.(this.#requestBytes);
     call.expectReply(this.#connectionBytes);
-    context.memory.responses.add(this.#budgetBytes);
+    if (isBulky) this.#share.add(heldBytesOf(reservedBytes));
     const replyBytesMax = isRead && !isBulky ? reservedBytes : 0;
     this.relay.send({
       head: this.buildHead({ position: null, replyBytesMax }),
@@ -85,11 +86,10 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
 
   override onClosed(): void {
     super.onClosed();
-    const { responses } = this.context.memory;
     this.facts.call.countKept?.(-this.#requestBytes);
     this.facts.call.expectReply(-this.#connectionBytes);
-    responses.add(-this.#budgetBytes);
-    if (this.#parts !== null) responses.removeHolder(this.#parts);
+    this.#share.close();
+    if (this.#parts !== null) this.#share.account.removeHolder(this.#parts);
   }
 
   override onLost(): void {
@@ -108,11 +108,10 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
       this.relay.reset();
       return fail(call, BELOW_FLOOR);
     }
-    const { responses } = this.context.memory;
-    responses.add(heldBytesOf(this.#size) - this.#budgetBytes);
-    this.#budgetBytes = heldBytesOf(this.#size);
-    this.#parts = new RelayedParts(call, this.relay, this.#size, this.#budgetBytes);
-    responses.addHolder(this.#parts);
+    const share = this.#share;
+    share.add(heldBytesOf(this.#size) - share.bytes);
+    this.#parts = new RelayedParts(call, this.relay, this.#size, share.bytes);
+    share.account.addHolder(this.#parts);
     this.#parts.add(part);
     call.replyParts(this.#size, this.#parts);
   }

@@ -4,6 +4,7 @@
  */
 import type { Caller } from "../../../src/base/fair-queue.ts";
 import type { MemoryAccount } from "../../../src/base/memory-account.ts";
+import { ConnectionShare } from "../../../src/grpc/connection-share.ts";
 import type { ServerCall } from "../../../src/grpc/service.ts";
 
 /** The initial value of `expectedBytes`. It starts high, because the first replies may be large. */
@@ -15,34 +16,20 @@ export class DiskReads {
   /** The probable size of the next reply that is read from disk: that of the largest recent one. */
   expectedBytes: number = EXPECTED_BYTES_START;
   readonly #account: MemoryAccount;
-  /** The number of reads in progress, by the address of their connection. */
-  readonly #readCounts: Map<string, number> = new Map();
 
   constructor(account: MemoryAccount) {
     this.#account = account;
   }
 
-  /**
-   * Whether a short range may be read from disk now. If not, it waits for the account. Each connection may always have one read
-   * in progress, so that it does not wait for those with many reads.
-   */
-  mayRead({ remoteAddress }: Caller): boolean {
-    return this.#account.freeBytes > 0 || !this.#readCounts.has(remoteAddress);
-  }
-
   /** Counts a read, also toward the backpressure of its connection, until the returned function is called. */
-  beginRead(call: Pick<ServerCall, "remoteAddress" | "expectReply">): () => void {
-    const { remoteAddress } = call;
+  beginRead(call: Caller & Pick<ServerCall, "expectReply">): () => void {
+    const share = new ConnectionShare(this.#account, call);
     const bytes = this.expectedBytes;
     call.expectReply(bytes);
-    this.#account.add(bytes);
-    this.#readCounts.set(remoteAddress, (this.#readCounts.get(remoteAddress) ?? 0) + 1);
+    share.add(bytes);
     return () => {
       call.expectReply(-bytes);
-      this.#account.add(-bytes);
-      const left = (this.#readCounts.get(remoteAddress) ?? 1) - 1;
-      if (left > 0) this.#readCounts.set(remoteAddress, left);
-      else this.#readCounts.delete(remoteAddress);
+      share.close();
     };
   }
 

@@ -5,6 +5,9 @@
  * A part goes through these steps: `#take` takes it from `rows`, it may wait in `#queuedParts`, `next` gives it to the
  * connection, and `onSent` returns its buffer to the pool. Every reply ends with `abort`, even one that was sent completely.
  *
+ * A reply keeps no more values in memory than its connection can spare. The others are read when their part is taken, so a slow
+ * client holds little.
+ *
  * If the client pauses while other calls wait for memory, the reply is set aside: it frees its rows, and reads them again when
  * the client continues. A row in a value file is read from disk only when its part is taken. In both cases, a compaction must not
  * delete the rows meanwhile, so a slow client can make a compaction wait.
@@ -17,6 +20,7 @@ import { giveBuffer, takeBuffer } from "../../../src/base/buffer-pool.ts";
 import { EMPTY } from "../../../src/base/bytes.ts";
 import type { Caller } from "../../../src/base/fair-queue.ts";
 import type { Holder } from "../../../src/base/memory-account.ts";
+import { ConnectionShare } from "../../../src/grpc/connection-share.ts";
 import { UNREAD } from "../../../src/grpc/send/lost-reply.ts";
 import {
   type Failure,
@@ -26,7 +30,7 @@ import {
 } from "../../../src/grpc/service.ts";
 import { oldestNeededAt, type Pin, type Position } from "../../../src/mvcc/pins.ts";
 import type { RangeSummary } from "../../../src/mvcc/range.ts";
-import { RowFields } from "../../../src/mvcc/row-fields.ts";
+import { PART_BYTES, RowFields } from "../../../src/mvcc/row-fields.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
 import { systemScheduler } from "../../runtime/scheduler.ts";
 import type { KvContext } from "../context.ts";
@@ -34,6 +38,8 @@ import { replyBytesMaxOf } from "./response-sizes.ts";
 
 /** Up to this size, copying a reply into one buffer is cheaper than passing several buffers to the socket. */
 const COPIED_BYTES_MAX = 16 * 1024;
+/** A reply may always keep this much, so that the rows of a short one are read only once. */
+const KEPT_BYTES_MIN = 2 * PART_BYTES;
 const STORE_REPLACED: Failure = { status: Status.unavailable, text: API_ERRORS.timeout.text };
 const FAILED: Failure = { status: Status.internal, text: "internal server error" };
 
@@ -50,11 +56,12 @@ export class RangeReply implements Holder, ReplySource {
   rows: RowFields;
   /** See `ReplySource`. */
   failure: Failure = FAILED;
-  /** Bytes of this reply in its account. */
-  heldBytes = 0;
   readonly #context: KvContext;
   readonly #call: UnaryCall;
   readonly #store: Store;
+  readonly #share: ConnectionShare;
+  /** The room that the reply had when it began. */
+  readonly #roomBytes: number;
   #reread: Reread | null = null;
   /** The fields before the rows, until the connection has taken them. */
   #head: Buffer | null = null;
@@ -78,9 +85,20 @@ export class RangeReply implements Holder, ReplySource {
     this.#context = context;
     this.#call = call;
     this.#store = context.machine.store;
+    this.#share = new ConnectionShare(context.memory.responses, call);
+    this.#roomBytes = this.#share.roomBytes;
     this.rows = this.#newRows(call);
     this.#expectedBytes = expectedBytes;
     this.#count();
+  }
+
+  get heldBytes(): number {
+    return this.#share.bytes;
+  }
+
+  /** Whether the rows are larger than expected, and have no room. The reply must then start over with their real size. */
+  get hasOutgrownRoom(): boolean {
+    return this.rows.bytes > Math.max(PART_BYTES, this.#roomBytes);
   }
 
   get progress(): number | null {
@@ -249,29 +267,34 @@ export class RangeReply implements Holder, ReplySource {
   async #restoreInTurn(): Promise<void> {
     const { responses } = this.#context.memory;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const resume = (): void => {
-      this.#expectedBytes = this.#aside?.bytes ?? 0;
+    const bytes = this.#aside?.bytes ?? 0;
+    // The last part has been sent. If it still counted, the reply could wait for itself.
+    this.#sendingBytes = 0;
+    this.#count();
+    new ConnectionShare(responses, this.#asCaller()).awaitRoom(bytes, () => {
+      this.rows = this.#newRows(this.#asCaller());
+      this.#expectedBytes = bytes;
       this.#count();
       resolve();
-    };
-    responses.wait({ caller: this.#asCaller(), resume });
+    });
     await promise;
     await this.#restore();
     this.#expectedBytes = 0;
     this.#count();
   }
 
-  /** Reads the rows again if the reply was set aside. */
+  /** Fills new `rows` if the reply was set aside. */
   async #restore(): Promise<void> {
     if (this.#store.isClosed) this.abort(STORE_REPLACED);
     if (this.#aside === null || this.#reread === null) return;
-    const rows = (this.rows = this.#newRows(this.#asCaller()));
+    const { rows } = this;
     await this.#reread.fill(rows, this.#aside.pin);
     assert(rows.bytes === this.#rowBytes, "a pinned position has the same rows at any time");
     rows.skip(this.#passedBytes);
   }
 
   async #readRemainingRows(bytes: number): Promise<void> {
+    if (this.#aside !== null) this.rows = this.#newRows(this.#asCaller());
     this.#expectedBytes = this.heldBytes + bytes;
     this.#count();
     if (this.#aside !== null) await this.#restore();
@@ -299,7 +322,9 @@ export class RangeReply implements Holder, ReplySource {
   }
 
   #newRows(caller: RowFields["caller"]): RowFields {
-    return new RowFields(() => this.#count(), replyBytesMaxOf(this.#context.memory), caller);
+    const heldBytesMax = replyBytesMaxOf(this.#context.memory);
+    const keptBytesMax = Math.max(KEPT_BYTES_MIN, this.#share.spareBytes);
+    return new RowFields(() => this.#count(), heldBytesMax, caller, keptBytesMax);
   }
 
   #freeRows(): void {
@@ -328,7 +353,6 @@ export class RangeReply implements Holder, ReplySource {
   #count(): void {
     const held = this.rows.heldBytes + this.#queuedBytes + this.#sendingBytes;
     const bytes = this.#isReleased ? 0 : Math.max(held, this.#expectedBytes);
-    this.#context.memory.responses.add(bytes - this.heldBytes);
-    this.heldBytes = bytes;
+    this.#share.add(bytes - this.heldBytes);
   }
 }

@@ -11,6 +11,7 @@ import { encodeRangeStreamHead } from "../../../src/api/fast-encoders.ts";
 import { decodeRangeRequest } from "../../../src/api/gen/kv.ts";
 import { checkRangeStream } from "../../../src/api/validate.ts";
 import { copyBytes, type Key } from "../../../src/base/bytes.ts";
+import { ConnectionShare } from "../../../src/grpc/connection-share.ts";
 import { Status, type StreamCall } from "../../../src/grpc/service.ts";
 import type { RangeQuery, RangeSummary, RevisionError } from "../../../src/mvcc/range.ts";
 import type { RowFields } from "../../../src/mvcc/row-fields.ts";
@@ -102,10 +103,11 @@ export class RangeStream implements RequestStream {
 
   async #sendRows(query: RangeQuery, principal: Principal | null): Promise<void> {
     const { memory, machine, config } = this.#context;
+    const share = new ConnectionShare(memory.readAhead, this.#call);
     const reader = new ReadAhead(
       query,
       (partOfRange, rows) => this.#read(partOfRange, rows),
-      (bytes) => memory.readAhead.add(bytes),
+      (bytes) => share.add(bytes),
       this.#call,
     );
     this.#reader = reader;
@@ -127,7 +129,7 @@ export class RangeStream implements RequestStream {
       // which stands for the newest revision.
       const readRevision = query.revision > 0 ? query.revision : reader.revision;
       const revisionError = machine.store.revisionError(readRevision);
-      const batch = revisionError ?? (await reader.take(rowsMax, aheadBytesOf(memory)));
+      const batch = revisionError ?? (await reader.take(rowsMax, aheadBytesOf(share, memory)));
       this.#call.expectReply(-expectedBytes);
       if (failIfAuthChanged(this.#context, this.#call, principal)) return;
       if (batch.kind !== "batch") {

@@ -20,6 +20,7 @@ import {
   encodeRangeResponseRaw,
 } from "../../../src/api/fast-encoders.ts";
 import { toKey } from "../../../src/base/bytes.ts";
+import { ConnectionShare } from "../../../src/grpc/connection-share.ts";
 import type { ServerCall, UnaryCall } from "../../../src/grpc/service.ts";
 import { toRangeEnd } from "../../../src/state-machine/range-end.ts";
 import {
@@ -180,7 +181,7 @@ function readRange(
   const isList = query.end !== null && !query.countOnly;
   const expectedBytes = isList ? knownBytes || expectedBytesOf(context, query) : 0;
   const isLarge = expectedBytes > PART_BYTES;
-  const whenReady = waitBeforeRead(context, call, query, isLarge);
+  const whenReady = waitBeforeRead(context, call, query, expectedBytes);
   if (whenReady !== null) {
     whenReady(nextAttempt(context, call, query, principal, knownBytes));
     return;
@@ -215,7 +216,7 @@ function waitBeforeRead(
   context: KvContext,
   call: UnaryCall,
   query: RangeQuery,
-  isLarge: boolean,
+  expectedBytes: number,
 ): ((again: () => void) => void) | null {
   const { memory, diskReads } = context;
   // Every range waits for its connection. Then a large range waits for memory, and a short one for its turn to read from disk.
@@ -227,11 +228,11 @@ function waitBeforeRead(
     ? (context.machine.store.sizeOf(query.key) ?? diskReads.expectedBytes)
     : 0;
   if (valueBytes > Math.max(PART_BYTES, call.roomBytes)) return call.onRoom.bind(call, valueBytes);
-  const mayRead = isLarge
-    ? memory.responses.freeBytes > 0
-    : diskReads.mayRead(call) || isInMemory(context, query);
-  if (mayRead) return null;
-  return (resume) => (isLarge ? memory.responses : memory.diskReads).wait({ caller: call, resume });
+  const isLarge = expectedBytes > PART_BYTES;
+  const share = new ConnectionShare(isLarge ? memory.responses : memory.diskReads, call);
+  const bytes = isLarge ? expectedBytes : diskReads.expectedBytes;
+  if (share.hasRoomFor(bytes) || (!isLarge && isInMemory(context, query))) return null;
+  return share.awaitRoom.bind(share, bytes);
 }
 
 /**
@@ -292,8 +293,6 @@ function serveList(
   expectedBytes: number,
 ): Promise<void> | null {
   const isShort = expectedBytes <= PART_BYTES;
-  // A large range has waited for room in `responses`, so this can be false only for one that is expected to be short.
-  const budgetHadRoom = context.memory.responses.freeBytes > 0;
   const { store } = context.machine;
   const reply = new RangeReply(context, call, expectedBytes);
   // `cancelRange` finds the reply there.
@@ -305,9 +304,7 @@ function serveList(
       failRevision(call, outcome);
       return null;
     }
-    if (budgetHadRoom || bytes <= PART_BYTES)
-      return reply.send(outcome, rereadOf(store, query, outcome));
-    // The range was expected to be short, but is large. It starts over with its real size, so that it waits for the budget.
+    if (!reply.hasOutgrownRoom) return reply.send(outcome, rereadOf(store, query, outcome));
     reply.abort();
     readRange(context, call, query, principal, bytes);
     return null;

@@ -2,6 +2,7 @@
  * Sizes the replies to large reads by the memory that is left. A large range waits for the account `responses`. A range stream
  * (KV.RangeStream) does not: as memory gets scarce, it sends smaller messages, and reads fewer rows ahead of its client.
  */
+import type { ConnectionShare } from "../../../src/grpc/connection-share.ts";
 import type { Accounts } from "../../config/memory.ts";
 
 /** The lowest result of `messageBytesOf`. */
@@ -23,7 +24,7 @@ export function messageBytesOf({ unsent }: Accounts, hasBackpressure: boolean): 
   return Math.max(MESSAGE_BYTES_MIN, hasBackpressure ? 0 : unsent.freeBytes / 32);
 }
 
-/** How many bytes of rows a range stream may read ahead at a time: a quarter of the memory that is still unused. */
-export function aheadBytesOf({ readAhead, responses }: Accounts): number {
-  return Math.max(0, Math.min(AHEAD_BYTES_MAX, (readAhead.freeBytes - responses.bytes) / 4));
+/** How many bytes of rows a range stream may read ahead at a time. Lists in progress leave less, since they use the same memory. */
+export function aheadBytesOf(readAhead: ConnectionShare, { responses }: Accounts): number {
+  return Math.max(0, Math.min(AHEAD_BYTES_MAX, readAhead.spareBytes - responses.bytes / 4));
 }

@@ -8,6 +8,7 @@
 import { API_ERRORS, type ApiError, GRPC_STATUS, toError } from "../../../src/api/api-errors.ts";
 import { appendHeader } from "../../../src/api/fast-encoders.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
+import { ConnectionShare } from "../../../src/grpc/connection-share.ts";
 import { lostReply } from "../../../src/grpc/send/lost-reply.ts";
 import type { Status, UnaryCall } from "../../../src/grpc/service.ts";
 import type { Pin } from "../../../src/mvcc/pins.ts";
@@ -89,9 +90,15 @@ function replyLikeList(
     result.pin?.release();
   };
   const isLarge = expectedBytes > PART_BYTES || call.hasBackpressure;
-  if (isLarge && memory.responses.freeBytes <= 0)
-    memory.responses.wait({ caller: call, resume: begin });
+  const share = new ConnectionShare(memory.responses, call);
+  const bytes = reservedBytesOf(context, call, expectedBytes);
+  if (isLarge && !share.hasRoomFor(bytes)) share.awaitRoom(bytes, begin);
   else begin();
+}
+
+/** Only this reservation limits how many reads from disk begin under backpressure, so it then allows for large values. */
+function reservedBytesOf({ diskReads }: KvContext, call: UnaryCall, expectedBytes: number): number {
+  return Math.max(expectedBytes, call.hasBackpressure ? diskReads.expectedBytes : 0);
 }
 
 /** Replies synchronously unless the reads are long or need the disk. Never rejects. */
@@ -102,15 +109,9 @@ async function readAndSend(
   reads: readonly OpRead[],
   expectedBytes: number,
 ): Promise<void> {
-  const { diskReads, machine, memory } = context;
+  const { diskReads, machine } = context;
   const pin = assertDefined(result.pin, "the rows of a reply are pinned");
-  const budgetHadRoom = memory.responses.freeBytes > 0;
-  // Only this reservation limits how many reads from disk begin under backpressure, so it allows for large values.
-  const reservedBytes = Math.max(
-    expectedBytes,
-    call.hasBackpressure ? Math.ceil(diskReads.expectedBytes) : 0,
-  );
-  const reply = new RangeReply(context, call, reservedBytes);
+  const reply = new RangeReply(context, call, reservedBytesOf(context, call, expectedBytes));
   const { rows } = reply;
   const fill = async (again: RowFields, pinned: Pin): Promise<void> => {
     for (const step of new ResponseRows(machine.store, pinned, again).fill(result.op, reads))
@@ -127,8 +128,7 @@ async function readAndSend(
     if (isShortDiskRead) diskReads.onRead(rows.bytes);
     const error = result.check?.() ?? null;
     if (error !== null) throw toError(error);
-    if (!budgetHadRoom && rows.bytes > PART_BYTES && context.machine === machine) {
-      // The reply was expected to be short. It starts over with its real size, so that it waits for the budget.
+    if (reply.hasOutgrownRoom && context.machine === machine) {
       reply.abort();
       return replyLikeList(context, call, result, reads, rows.bytes);
     }

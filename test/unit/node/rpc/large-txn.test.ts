@@ -9,6 +9,7 @@ import { systemScheduler } from "../../../../node/runtime/scheduler.ts";
 import { connectRaw } from "../../../process/excess/raw-requests.ts";
 import { MemberClient } from "../../../support/client.ts";
 import { until } from "../../../support/tools.ts";
+import { fillAccount } from "../../../support/full-account.ts";
 import { AuthMember } from "../../../support/auth/auth-member.ts";
 import { frame, type RawClient, uint32, unaryRequest } from "../../../support/raw-client.ts";
 import { op } from "../../../support/fixtures/state-machine.ts";
@@ -138,9 +139,7 @@ describe("a large transaction", () => {
     const { kvs } = await range(under("c"));
     const old = { requestRange: { ...under("c"), revision: store.revision } };
     await fill("c", 300);
-    const stalled = await listWithoutReading(2);
-    await stalled.next(FrameType.data, 1);
-    assert.ok(responses.freeBytes <= 0);
+    const release = fillAccount(responses);
     const { bytes } = responses;
     const { pinCount } = store;
     const waiting = txn(old);
@@ -148,7 +147,7 @@ describe("a large transaction", () => {
     await txn(PUT, { requestRange: { ...under("k1"), limit: 2 } });
     await client.call("KV/Compact", { revision: old.requestRange.revision + 3 }, 60_000);
     assert.ok(responses.bytes <= bytes);
-    stalled.close();
+    release();
     assert.deepEqual((await waiting).responses[0]?.responseRange?.kvs, kvs);
     await allIsFreed();
   });
@@ -172,8 +171,18 @@ describe("a large transaction", () => {
     assert.ok(turn.mock.callCount() < 8, `${turn.mock.callCount()} further turns`);
   });
 
-  it("fails if its rows do not fit into memory", async () => {
+  it("is served although its values do not fit into memory", async () => {
     const lists = Array<object>(15).fill({ requestRange: under("k") });
+    const { kvs } = await range(under("k"));
+    for (const { responseRange } of (await txn(...lists)).responses)
+      assert.deepEqual(responseRange?.kvs, kvs);
+    await allIsFreed();
+  });
+
+  it("fails if its keys do not fit into memory", async () => {
+    const keys = Array.from({ length: 100 }, (_, at) => Buffer.from(`l${at}`.padEnd(10_000)));
+    await txn(...keys.map((key) => ({ requestPut: { key } })));
+    const lists = Array<object>(50).fill({ requestRange: { ...under("l"), keysOnly: true } });
     await assert.rejects(txn(...lists), /RESOURCE_EXHAUSTED.*--response-budget-bytes/);
     await allIsFreed();
   });

@@ -5,7 +5,9 @@ import { after, before, beforeEach, describe, it } from "node:test";
 import { authRoleRevokePermissionRequest } from "../../../../src/api/gen/auth-service.ts";
 import { putRequest, rangeRequest, type RangeResponse } from "../../../../src/api/gen/kv.ts";
 import { Auth, KV } from "../../../../src/api/gen/methods.ts";
+import { ConnectionShare } from "../../../../src/grpc/connection-share.ts";
 import type { Caller } from "../../../../node/rpc/local-call.ts";
+import { fillAccount } from "../../../support/full-account.ts";
 import { ANONYMOUS, AuthMember, bearer } from "../../../support/auth/auth-member.ts";
 
 const KEY = Buffer.from("right/key");
@@ -28,11 +30,11 @@ after(() => member.stop());
 
 /** Begins as many reads of the caller as are allowed. The returned function ends them. */
 function occupy(caller: Caller): () => void {
-  const { diskReads } = member.running.member;
+  const { diskReads, memory } = member.running.member;
   const ends = Array.from({ length: READS }, () =>
     diskReads.beginRead({ ...caller, expectReply() {} }),
   );
-  assert.equal(diskReads.mayRead(caller), false);
+  assert.equal(new ConnectionShare(memory.diskReads, caller).roomBytes, 0);
   return () => {
     for (const end of ends) end();
   };
@@ -63,6 +65,7 @@ describe("a short range, while its client reads as much from disk as is allowed"
   it("does not return rows for which the permission was revoked while it waited", async () => {
     await member.enableWithUsers();
     const rita = bearer(await member.token("rita", "rita"));
+    const releaseOthers = fillAccount(member.running.member.memory.diskReads);
     const old = rangeRequest({ key: KEY, revision: firstRevision, serializable: true });
     const answer = member.ask(rita, KV.range, old).then(
       () => "its rows",
@@ -76,6 +79,7 @@ describe("a short range, while its client reads as much from disk as is allowed"
     const revoke = authRoleRevokePermissionRequest(permission);
     await member.ask(await member.asRoot(), Auth.roleRevokePermission, revoke);
     release();
+    releaseOthers();
     assert.match(await answer, /revision of auth store is old/);
   });
 });

@@ -67,8 +67,9 @@ describe("a page that its client does not read", () => {
     const clients = await Promise.all(Array.from({ length: 40 }, ask));
     const begun = (): number =>
       clients.filter((raw) => raw.of(FrameType.data, 1).length > 0).length;
-    await until("the budget is used up", 10_000, () => responses.freeBytes <= 0 && begun() >= 20);
-    assert.ok(begun() < clients.length && responses.bytes < 1.1 * BUDGET_BYTES);
+    const isSettled = (): boolean => begun() + responses.waitingCount === clients.length;
+    await until("the client has its half of the budget", 10_000, isSettled);
+    assert.ok(begun() >= 10 && responses.waitingCount > 0 && responses.bytes < 0.6 * BUDGET_BYTES);
     const { count } = (await client.call("KV/Range", { ...PAGE, limit: 2 })) as { count: string };
     assert.equal(count, String(KEYS), "a short range does not wait");
     for (const raw of clients.splice(4)) raw.close();

@@ -163,7 +163,7 @@ describe("a long range on disk", () => {
 
   it("holds a part of the small values, and reads the others again", async () => {
     const heldBytesMax = 1_600_000;
-    const rows = new RowFields(undefined, heldBytesMax);
+    const rows = new RowFields(undefined, heldBytesMax, undefined, heldBytesMax / 2);
     await store.rangeInto(plainQuery(k("k"), OPEN_END), rows);
     assert.ok(rows.bytes - FILED_BYTES_MAX > heldBytesMax, "they cannot all fit");
     assert.ok(rows.heldBytes < heldBytesMax, `${rows.heldBytes} bytes`);
