@@ -55,9 +55,12 @@ export class StreamRequest implements HttpReceiver {
       const { code, text } = API_ERRORS.deadlineExceeded;
       this.#fail({ code: GRPC_STATUS[code], text });
     });
-    this.#memory = new RequestMemory(exchange.options.memory, exchange.caller, exchange.stream, {
-      onOverdue: () => this.#fail({ code: UNFINISHED.status, text: UNFINISHED.text }),
-    });
+    this.#memory = new RequestMemory(
+      exchange.options.memory,
+      exchange.caller,
+      exchange.stream,
+      () => this.#fail({ code: UNFINISHED.status, text: UNFINISHED.text }),
+    );
     if (method.kind === "bidiStream") this.#openCall();
   }
 

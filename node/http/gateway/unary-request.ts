@@ -14,19 +14,17 @@ import { type PartedReply, toCallError } from "../../rpc/local-parts.ts";
 import { startDeadline } from "./deadline.ts";
 import { type Exchange, reportUnreadable } from "./exchange.ts";
 import { JsonSplitter } from "./json-splitter.ts";
-import { type RequestListener, RequestMemory } from "./request-memory.ts";
+import { RequestMemory } from "./request-memory.ts";
 import { encodeRequest, textSizeMax } from "./request-message.ts";
 import { encodeJson } from "./json-encode.ts";
 import { writeLongBody } from "./rendering.ts";
 import { OK_HEADERS, respondWith, toFailure } from "./reply.ts";
 
-export class UnaryRequest implements HttpReceiver, RequestListener {
+export class UnaryRequest implements HttpReceiver {
   readonly #exchange: Exchange;
   readonly #method: AnyMethod;
   readonly #splitter: JsonSplitter;
   readonly #memory: RequestMemory;
-  /** The complete JSON value, while the request waits for its turn. */
-  #waitingText: { readonly text: string | null } | null = null;
   readonly #abort = new AbortController();
   readonly #timer: Timer | null;
   /** The message is complete, and the rest of the body is ignored. */
@@ -46,18 +44,8 @@ export class UnaryRequest implements HttpReceiver, RequestListener {
       exchange.options.memory,
       exchange.caller,
       exchange.stream,
-      this,
+      () => this.#fail(toCallError(UNFINISHED.status, UNFINISHED.text)),
     );
-  }
-
-  onTurn(): void {
-    const waiting = this.#waitingText;
-    this.#waitingText = null;
-    if (waiting !== null) this.#guard(() => this.#call(waiting.text));
-  }
-
-  onOverdue(): void {
-    this.#fail(toCallError(UNFINISHED.status, UNFINISHED.text));
   }
 
   /** Calls the method as soon as the JSON value is complete, because the body of a WebSocket has no end. */
@@ -90,11 +78,9 @@ export class UnaryRequest implements HttpReceiver, RequestListener {
       const isComplete = text !== null || hasBodyEnded;
       const bytes = text?.length ?? this.#splitter.size;
       this.#memory.hold(bytes, !isComplete);
-      this.#memory.reserve(isComplete ? bytes : this.#expectedBytes(bytes));
-      if (!isComplete) return;
+      if (!isComplete) return this.#memory.expect(this.#expectedBytes(bytes));
       this.#ignoresBody = true;
-      if (this.#memory.isWaiting) this.#waitingText = { text };
-      else this.#call(text);
+      this.#memory.admit(bytes, () => this.#guard(() => this.#call(text)));
     });
   }
 

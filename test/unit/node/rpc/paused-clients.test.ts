@@ -15,6 +15,7 @@ import { FrameType, MESSAGE_PREFIX_BYTES } from "../../../../src/grpc/frame.ts";
 import { connectRaw, data, headers } from "../../../process/excess/raw-requests.ts";
 import { MemberClient } from "../../../support/client.ts";
 import { until } from "../../../support/tools.ts";
+import { fillAccount } from "../../../support/full-account.ts";
 import { AuthMember } from "../../../support/auth/auth-member.ts";
 import { unaryRequest, windowUpdate } from "../../../support/raw-client.ts";
 
@@ -158,21 +159,18 @@ it("a JSON watcher gets a revision that is larger than the budget", async () => 
   await assertAllFree();
 });
 
-it("large JSON puts wait for their turns, and are not read before", async (t) => {
+it("large JSON puts are not read before they have room, and begin in their turns", async () => {
   const { calls, requests } = member.running.member.memory;
-  const add = t.mock.method(requests, "add");
-  let mostBytes = 0;
-  add.mock.mockImplementation((bytes) => {
-    requests.bytes += bytes;
-    mostBytes = Math.max(mostBytes, requests.bytes);
-  });
   const put = { key: Buffer.from("large"), value: Buffer.alloc(700_000) };
-  calls.add(calls.bytesMax);
+  const [releaseRequests, releaseCalls] = [fillAccount(requests), fillAccount(calls)];
+  const bytesBefore = requests.bytes;
   const puts = Array.from({ length: 20 }, () => post("kv/put", put));
-  await until("all wait", 30_000, () => calls.waitingCount === puts.length);
-  calls.add(-calls.bytesMax);
+  await until("all wait to be read", 30_000, () => requests.waitingCount === puts.length);
+  assert.ok(requests.bytes - bytesBefore < 2_000_000);
+  releaseRequests();
+  await until("all wait to begin", 30_000, () => calls.waitingCount === puts.length);
+  releaseCalls();
   for (const response of await Promise.all(puts)) assert.equal(response.resume().statusCode, 200);
-  assert.ok(mostBytes < 8_000_000, `${mostBytes} bytes`);
   await assertAllFree();
 });
 
@@ -183,10 +181,10 @@ it("lists that turn out larger than expected do not wait for their own reservati
   await client.call("KV/Put", { key: Buffer.from("big/small") });
   await member.running.member.machine.buffer.drain();
   const { responses } = member.running.member.memory;
-  responses.add(responses.bytesMax);
+  const release = fillAccount(responses);
   const lists = Array.from({ length: 20 }, () => client.call("KV/Range", prefix("big"), 30_000));
   await until("all wait for the budget", 15_000, () => responses.waitingCount === lists.length);
-  responses.add(-responses.bytesMax);
+  release();
   for (const { count } of await Promise.all(lists)) assert.equal(count, "4");
   await assertAllFree();
 });
