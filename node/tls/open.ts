@@ -29,7 +29,7 @@ export interface MemberTls {
 export async function openTls(config: Config, logger: Logger): Promise<MemberTls> {
   const open = async (settings: TlsSettings): Promise<Credentials> =>
     await Credentials.open(
-      withOwnCertificate(settings, config.dataDir, logger, new Date()),
+      await withOwnCertificate(settings, config.dataDir, logger, new Date()),
       logger,
     );
   if (config.clientTls.selfSigned !== null || config.peerTls.selfSigned !== null) {

@@ -7,7 +7,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { readUserPem } from "../../src/base/user-file.ts";
 import { replaceFileNow } from "../../src/process/replace-file.ts";
 import { makeDirectoryNow } from "../../src/process/sync-directory.ts";
-import { type CertificateRequest, issueSelfSigned } from "../../src/x509/authority.ts";
+import type { CertificateRequest } from "../../src/x509/authority.ts";
 import type { NamedFile, NamedPair, TlsSettings } from "../config/tls.ts";
 
 const YEAR_MS = 365 * 24 * 3_600_000;
@@ -16,17 +16,17 @@ const NOT_BEFORE = new Date(0);
 
 /**
  * With --auto-tls or --peer-auto-tls, adds the certificate in `<data-dir>/fixtures/client` or `<data-dir>/fixtures/peer` to the
- * settings. Creates it if it is missing, damaged, or expired. Throws a "storage" error if it cannot be written.
+ * settings. Creates it if it is missing, damaged, or expired. Rejects with a "storage" error if it cannot be written.
  *
  * Clients may trust exactly these files, and the clock may be wrong after a boot. So an intact key is never replaced, and neither
  * is a certificate that seems to be from the future.
  */
-export function withOwnCertificate(
+export async function withOwnCertificate(
   settings: TlsSettings,
   dataDir: string,
   logger: Logger,
   now: Date,
-): TlsSettings {
+): Promise<TlsSettings> {
   if (settings.selfSigned === null) return settings;
   const folder = join(dataDir, "fixtures", settings.side);
   const flag = settings.side === "peer" ? "peer-auto-tls" : "auto-tls";
@@ -52,6 +52,8 @@ export function withOwnCertificate(
       notBefore: NOT_BEFORE,
       notAfter,
     };
+    // Few starts issue a certificate, so the others do not load the encoder.
+    const { issueSelfSigned } = await import("../../src/x509/authority.ts");
     const issued = issueSelfSigned(request, key ?? undefined);
     try {
       makeDirectoryNow(folder);

@@ -10,8 +10,10 @@ import {
   type KeyObject,
   X509Certificate,
 } from "node:crypto";
-import { type CertificateFields, issueCertificate, type KeyUse } from "./certificate.ts";
-import { encodeName, namesOf } from "./names.ts";
+import { AsnConvert } from "@peculiar/asn1-schema";
+import { Name } from "@peculiar/asn1-x509";
+import { buildName, type CertificateFields, issueCertificate, type KeyUse } from "./certificate.ts";
+import { namesOf } from "./names.ts";
 import { encodePem } from "./pem.ts";
 
 export interface Validity {
@@ -66,9 +68,9 @@ export function issueSelfSigned(
   return toKeyPair(issueCertificate(fields, publicKey, privateKey), privateKey, fields.serial);
 }
 
-/** `issuer` is the encoded name of the CA, or null for a self-signed certificate. */
-function fieldsOf(request: CertificateRequest, issuer: Uint8Array | null): CertificateFields {
-  const subject = encodeName({ ...request, organizations: request.organizations ?? [] });
+/** `issuer` is the name of the CA, or null for a self-signed certificate. */
+function fieldsOf(request: CertificateRequest, issuer: Name | null): CertificateFields {
+  const subject = buildName(request.commonName, request.organizations);
   return { ...request, serial: randomSerial(), subject, issuer: issuer ?? subject };
 }
 
@@ -77,16 +79,16 @@ export class CertificateAuthority {
   readonly certificate: string;
   /** PEM, PKCS #8. */
   readonly key: string;
+  /** The issuer of its certificates and revocation lists. */
+  readonly subject: Name;
   readonly #privateKey: KeyObject;
-  /** The CA's encoded name, which becomes the issuer of its certificates. */
-  readonly #subject: Uint8Array;
 
   /** Takes certificate and key as PEM, also from other tools. Throws the errors of `node:crypto` if they are invalid. */
   constructor(certificate: string, key: string) {
     this.certificate = certificate;
     this.key = key;
     this.#privateKey = createPrivateKey(key);
-    this.#subject = subjectOf(new X509Certificate(certificate).raw);
+    this.subject = AsnConvert.parse(namesOf(new X509Certificate(certificate).raw).subject, Name);
   }
 
   /** Creates a root certificate with a new key. */
@@ -108,13 +110,8 @@ export class CertificateAuthority {
     request: CertificateRequest,
     publicKey: KeyObject,
   ): { readonly certificate: string; readonly serial: bigint } {
-    const fields = fieldsOf(request, this.#subject);
+    const fields = fieldsOf(request, this.subject);
     const der = issueCertificate(fields, publicKey, this.#privateKey);
     return { certificate: encodePem("CERTIFICATE", der), serial: fields.serial };
   }
-}
-
-/** The encoded subject of a certificate. An issuer's name must match it byte for byte. */
-export function subjectOf(der: Uint8Array): Uint8Array {
-  return namesOf(der).subject;
 }

@@ -1,18 +1,12 @@
-/** Encodes X.509 certificates, version 3 (RFC 5280), for the operator's CA and for members' self-signed certificates. */
+/**
+ * Encodes X.509 certificates, version 3 (RFC 5280), for the operator's CA and for members' self-signed certificates. It uses the
+ * schemas below `@peculiar/x509`, because that package signs only asynchronously, and takes more than twice as long to load.
+ */
 import { createHash, createPublicKey, type KeyObject } from "node:crypto";
-import {
-  bitString,
-  boolean,
-  contextTag,
-  element,
-  integer,
-  oid,
-  octetString,
-  sequence,
-  time,
-} from "./der.ts";
-import { encodeAlternativeNames } from "./names.ts";
-import { signatureAlgorithm, signed } from "./signature.ts";
+import { isIP } from "node:net";
+import { AsnConvert, AsnIntegerBigIntConverter, OctetString } from "@peculiar/asn1-schema";
+import * as x509 from "@peculiar/asn1-x509";
+import { signatureAlgorithm, signatureOf } from "./signature.ts";
 
 /** What a key may be used for. An authority issues certificates and revocation lists. */
 export type KeyUse = "authority" | "server" | "client";
@@ -20,32 +14,18 @@ export type KeyUse = "authority" | "server" | "client";
 export interface CertificateFields {
   /** Positive, at most 20 bytes, and unique for each issuer. */
   readonly serial: bigint;
-  /** Encoded by `encodeName`. */
-  readonly subject: Uint8Array;
-  readonly issuer: Uint8Array;
+  readonly subject: x509.Name;
+  readonly issuer: x509.Name;
   readonly notBefore: Date;
   readonly notAfter: Date;
-  /** Host names and IP addresses. */
+  /** Host names, such as `*.example.org`, and IP addresses. IPv6 addresses may be in brackets. */
   readonly names: readonly string[];
   readonly uses: readonly KeyUse[];
 }
 
-const EXTENDED_USE: Readonly<Record<Exclude<KeyUse, "authority">, string>> = {
-  server: "1.3.6.1.5.5.7.3.1",
-  client: "1.3.6.1.5.5.7.3.2",
-};
-/** The object identifiers of extensions. */
-const BASIC_CONSTRAINTS = "2.5.29.19";
-const KEY_USAGE = "2.5.29.15";
-const SUBJECT_KEY_ID = "2.5.29.14";
-const AUTHORITY_KEY_ID = "2.5.29.35";
-const EXTENDED_KEY_USAGE = "2.5.29.37";
-const SUBJECT_ALT_NAME = "2.5.29.17";
-/** Bits of KeyUsage, counted from the left. */
-const DIGITAL_SIGNATURE = 0x80;
-const KEY_ENCIPHERMENT = 0x20;
-const CERTIFICATE_SIGN = 0x04;
-const CRL_SIGN = 0x02;
+const EXTENDED_USE = { server: x509.id_kp_serverAuth, client: x509.id_kp_clientAuth };
+const COMMON_NAME = "2.5.4.3";
+const ORGANIZATION = "2.5.4.10";
 
 /** Issues a certificate for `publicKey`, signed with the issuer's private key. Returns DER. */
 export function issueCertificate(
@@ -53,73 +33,94 @@ export function issueCertificate(
   publicKey: KeyObject,
   issuerKey: KeyObject,
 ): Uint8Array {
-  const body = sequence(
-    element(contextTag(0, true), integer(2n)), // version 3
-    integer(fields.serial),
-    signatureAlgorithm(issuerKey),
-    fields.issuer,
-    sequence(time(fields.notBefore), time(fields.notAfter)),
-    fields.subject,
-    publicKey.export({ type: "spki", format: "der" }),
-    element(contextTag(3, true), sequence(...extensions(fields, publicKey, issuerKey))),
-  );
-  return signed(body, issuerKey);
+  const tbsCertificate = new x509.TBSCertificate({
+    version: x509.Version.v3,
+    serialNumber: encodeSerial(fields.serial),
+    signature: signatureAlgorithm(issuerKey),
+    issuer: fields.issuer,
+    validity: new x509.Validity(fields),
+    subject: fields.subject,
+    subjectPublicKeyInfo: AsnConvert.parse(spkiOf(publicKey), x509.SubjectPublicKeyInfo),
+    extensions: new x509.Extensions(extensions(fields, publicKey, issuerKey)),
+  });
+  const { algorithm, value } = signatureOf(tbsCertificate, issuerKey);
+  const signed = { tbsCertificate, signatureAlgorithm: algorithm, signatureValue: value };
+  return Buffer.from(AsnConvert.serialize(new x509.Certificate(signed)));
+}
+
+/** Builds a subject. Without a common name, a certificate has only its alternative names. */
+export function buildName(
+  commonName: string | null,
+  organizations: readonly string[] = [],
+): x509.Name {
+  const part = (type: string, utf8String: string): x509.RelativeDistinguishedName =>
+    new x509.RelativeDistinguishedName([
+      new x509.AttributeTypeAndValue({ type, value: new x509.AttributeValue({ utf8String }) }),
+    ]);
+  const parts = organizations.map((name) => part(ORGANIZATION, name));
+  return new x509.Name(commonName === null ? parts : [...parts, part(COMMON_NAME, commonName)]);
+}
+
+export function encodeSerial(serial: bigint): ArrayBuffer {
+  return AsnIntegerBigIntConverter.toASN(serial).valueBlock.toBER();
 }
 
 function extensions(
   { subject, names, uses }: CertificateFields,
   publicKey: KeyObject,
   issuerKey: KeyObject,
-): Uint8Array[] {
-  const isAuthority = uses.includes("authority");
-  const extendedUses = uses.flatMap((use) => (use === "authority" ? [] : [oid(EXTENDED_USE[use])]));
+): x509.Extension[] {
+  const cA = uses.includes("authority");
+  const extendedUses = uses.flatMap((use) => (use === "authority" ? [] : [EXTENDED_USE[use]]));
+  const { keyCertSign, cRLSign, digitalSignature, keyEncipherment } = x509.KeyUsageFlags;
+  let usage = cA ? keyCertSign | cRLSign : 0;
+  if (extendedUses.length > 0)
+    usage |= digitalSignature | (publicKey.asymmetricKeyType === "rsa" ? keyEncipherment : 0);
   const list = [
-    extension(BASIC_CONSTRAINTS, "critical", sequence(...(isAuthority ? [boolean(true)] : []))),
-    extension(KEY_USAGE, "critical", keyUsage(isAuthority, extendedUses.length > 0, publicKey)),
-    extension(SUBJECT_KEY_ID, "nonCritical", octetString(keyIdentifier(publicKey))),
-    extension(AUTHORITY_KEY_ID, "nonCritical", authorityKeyIdentifier(issuerKey)),
+    extension(x509.id_ce_basicConstraints, new x509.BasicConstraints({ cA }), { critical: true }),
+    extension(x509.id_ce_keyUsage, new x509.KeyUsage(usage), { critical: true }),
+    extension(x509.id_ce_subjectKeyIdentifier, keyIdentifier(publicKey)),
+    authorityKeyIdentifier(issuerKey),
   ];
   if (extendedUses.length > 0)
-    list.push(extension(EXTENDED_KEY_USAGE, "nonCritical", sequence(...extendedUses)));
-  // The extension subjectAltName must be critical if the subject is empty (RFC 5280 section 4.2.1.6).
-  const isSubjectEmpty = subject.length === sequence().length;
-  const criticality = isSubjectEmpty ? "critical" : "nonCritical";
+    list.push(extension(x509.id_ce_extKeyUsage, new x509.ExtendedKeyUsage(extendedUses)));
+  const alternatives = new x509.SubjectAlternativeName(names.map(generalName));
+  // The extension must be critical if the subject is empty (RFC 5280 section 4.2.1.6).
   if (names.length > 0)
-    list.push(extension(SUBJECT_ALT_NAME, criticality, encodeAlternativeNames(names)));
+    list.push(
+      extension(x509.id_ce_subjectAltName, alternatives, { critical: subject.length === 0 }),
+    );
   return list;
 }
 
-function keyUsage(
-  isAuthority: boolean,
-  isServerOrClient: boolean,
-  publicKey: KeyObject,
-): Uint8Array {
-  let bits = 0;
-  if (isAuthority) bits |= CERTIFICATE_SIGN | CRL_SIGN;
-  if (isServerOrClient) bits |= DIGITAL_SIGNATURE;
-  if (isServerOrClient && publicKey.asymmetricKeyType === "rsa") bits |= KEY_ENCIPHERMENT;
-  // DER requires the trailing zero bits to be marked as unused. `bits & -bits` is the lowest bit that is set.
-  const unused = bits === 0 ? 0 : 31 - Math.clz32(bits & -bits);
-  return bitString(Buffer.from([bits]), unused);
+function generalName(name: string): x509.GeneralName {
+  const address = name.replace(/^\[(.*)\]$/, "$1");
+  // A certificate cannot name the zone of an address, as in fe80::1%eth0.
+  const isAddress = isIP(address) !== 0 && !address.includes("%");
+  return new x509.GeneralName(isAddress ? { iPAddress: address } : { dNSName: name });
 }
 
-/** An Extension (RFC 5280 section 4.1); `value` is DER. */
 export function extension(
-  id: string,
-  kind: "critical" | "nonCritical",
-  value: Uint8Array,
-): Uint8Array {
-  return sequence(oid(id), ...(kind === "critical" ? [boolean(true)] : []), octetString(value));
+  extnID: string,
+  value: object,
+  { critical = false } = {},
+): x509.Extension {
+  const extnValue = new OctetString(AsnConvert.serialize(value));
+  return new x509.Extension({ extnID, critical, extnValue });
 }
 
-/** The AuthorityKeyIdentifier for `issuerKey`. */
-export function authorityKeyIdentifier(issuerKey: KeyObject): Uint8Array {
-  const publicKey = createPublicKey(issuerKey);
-  return sequence(element(contextTag(0, false), keyIdentifier(publicKey)));
+export function authorityKeyIdentifier(issuerKey: KeyObject): x509.Extension {
+  const fields = { keyIdentifier: keyIdentifier(createPublicKey(issuerKey)) };
+  return extension(x509.id_ce_authorityKeyIdentifier, new x509.AuthorityKeyIdentifier(fields));
 }
 
-/** Returns a digest that identifies the key. Any short digest is allowed (RFC 5280 section 4.2.1.2); 20 bytes are usual. */
-function keyIdentifier(publicKey: KeyObject): Uint8Array {
-  const der = publicKey.export({ type: "spki", format: "der" });
-  return createHash("sha256").update(der).digest().subarray(0, 20);
+/** Any short digest is allowed (RFC 5280 section 4.2.1.2), but it must stay the one that existing CAs have. */
+function keyIdentifier(publicKey: KeyObject): x509.KeyIdentifier {
+  return new x509.KeyIdentifier(
+    createHash("sha256").update(spkiOf(publicKey)).digest().subarray(0, 20),
+  );
+}
+
+function spkiOf(publicKey: KeyObject): Uint8Array {
+  return publicKey.export({ type: "spki", format: "der" });
 }

@@ -1,5 +1,6 @@
 /**
- * The part of DER (ITU-T X.690) that certificates need: definite lengths, and tags below 31.
+ * Reads the part of DER (ITU-T X.690) that certificates need: definite lengths, and tags below 31. Every member with TLS and
+ * quorate-client do that, and the library that writes DER takes 110 ms to load, and is an ES module.
  *
  * ```
  * element = tag (1 byte: class 2 bits, constructed 1 bit, number 5 bits)
@@ -10,71 +11,17 @@
 import { QuorateError } from "../base/errors.ts";
 
 export const Tag = {
-  boolean: 0x01,
   integer: 0x02,
   bitString: 0x03,
-  octetString: 0x04,
-  null: 0x05,
   oid: 0x06,
-  enumerated: 0x0a,
-  utf8: 0x0c,
   utcTime: 0x17,
   generalizedTime: 0x18,
   sequence: 0x30,
-  set: 0x31,
 } as const;
 
 /** A context-specific tag: constructed (it contains elements) or primitive (it replaces the tag of a simple value). */
 export function contextTag(number: number, constructed: boolean): number {
   return 0x80 | (constructed ? 0x20 : 0) | number;
-}
-
-/** An element whose content is all `parts`, in order. */
-export function element(tag: number, ...parts: readonly Uint8Array[]): Uint8Array {
-  const size = parts.reduce((sum, part) => sum + part.length, 0);
-  return Buffer.concat([Buffer.from([tag, ...lengthBytes(size)]), ...parts]);
-}
-
-function lengthBytes(size: number): number[] {
-  if (size < 0x80) return [size];
-  const bytes: number[] = [];
-  for (let rest = size; rest > 0; rest = Math.floor(rest / 256)) bytes.unshift(rest & 0xff);
-  return [0x80 | bytes.length, ...bytes];
-}
-
-export function sequence(...parts: readonly Uint8Array[]): Uint8Array {
-  return element(Tag.sequence, ...parts);
-}
-
-/** A set with one element. Larger sets would have to be sorted. */
-export function setOfOne(part: Uint8Array): Uint8Array {
-  return element(Tag.set, part);
-}
-
-/** Two's complement in its shortest form. `value` must not be negative. */
-export function integer(value: bigint): Uint8Array {
-  const hex = value.toString(16);
-  const bytes = Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, "hex");
-  // A first byte with its top bit set would make the number negative.
-  const needsZero = (bytes[0] ?? 0) >= 0x80;
-  return element(Tag.integer, needsZero ? Buffer.concat([Buffer.from([0]), bytes]) : bytes);
-}
-
-export function boolean(value: boolean): Uint8Array {
-  return element(Tag.boolean, Buffer.from([value ? 0xff : 0]));
-}
-
-export function octetString(content: Uint8Array): Uint8Array {
-  return element(Tag.octetString, content);
-}
-
-/** A bit string. The last `unused` bits of the last byte do not count. */
-export function bitString(content: Uint8Array, unused = 0): Uint8Array {
-  return element(Tag.bitString, Buffer.from([unused]), content);
-}
-
-export function utf8(text: string): Uint8Array {
-  return element(Tag.utf8, Buffer.from(text, "utf8"));
 }
 
 /**
@@ -91,15 +38,7 @@ export function oid(dotted: string): Uint8Array {
     }
     bytes.push(...base128);
   }
-  return element(Tag.oid, Buffer.from(bytes));
-}
-
-/** UTCTime until 2049, GeneralizedTime from 2050 on (RFC 5280 section 4.1.2.5); whole seconds. */
-export function time(at: Date): Uint8Array {
-  const text = `${at.toISOString().replaceAll(/[-:T]/g, "").slice(0, 14)}Z`;
-  return at.getUTCFullYear() < 2050
-    ? element(Tag.utcTime, Buffer.from(text.slice(2), "latin1"))
-    : element(Tag.generalizedTime, Buffer.from(text, "latin1"));
+  return Buffer.from([Tag.oid, bytes.length, ...bytes]);
 }
 
 /** A decoded element. Its bytes are views of the input. */

@@ -1,9 +1,10 @@
 /** Issues certificate revocation lists (RFC 5280 section 5), for the certificates of QuorateUsers. `revocation.ts` reads them. */
-import { createPrivateKey, X509Certificate } from "node:crypto";
-import { type CertificateAuthority, subjectOf } from "./authority.ts";
-import { authorityKeyIdentifier, extension } from "./certificate.ts";
-import { contextTag, element, integer, sequence, time } from "./der.ts";
-import { signatureAlgorithm, signed } from "./signature.ts";
+import { createPrivateKey } from "node:crypto";
+import { AsnConvert } from "@peculiar/asn1-schema";
+import * as x509 from "@peculiar/asn1-x509";
+import type { CertificateAuthority } from "./authority.ts";
+import { authorityKeyIdentifier, encodeSerial, extension } from "./certificate.ts";
+import { signatureAlgorithm, signatureOf } from "./signature.ts";
 
 /** Returns DER. `number` must increase from list to list. */
 export function issueRevocationList(
@@ -14,19 +15,24 @@ export function issueRevocationList(
   nextUpdate: Date,
 ): Uint8Array {
   const key = createPrivateKey(authority.key);
-  const revoked = serials.map((serial) => sequence(integer(serial), time(thisUpdate)));
-  const extensions = sequence(
-    extension("2.5.29.35", "nonCritical", authorityKeyIdentifier(key)),
-    extension("2.5.29.20", "nonCritical", integer(number)),
+  const revocationDate = new x509.Time(thisUpdate);
+  const revoked = serials.map(
+    (serial) =>
+      new x509.RevokedCertificate({ userCertificate: encodeSerial(serial), revocationDate }),
   );
-  const body = sequence(
-    integer(1n), // version 2
-    signatureAlgorithm(key),
-    subjectOf(new X509Certificate(authority.certificate).raw),
-    time(thisUpdate),
-    time(nextUpdate),
-    ...(revoked.length > 0 ? [sequence(...revoked)] : []),
-    element(contextTag(0, true), extensions),
-  );
-  return signed(body, key);
+  const tbsCertList = new x509.TBSCertList({
+    version: x509.Version.v2,
+    signature: signatureAlgorithm(key),
+    issuer: authority.subject,
+    thisUpdate: revocationDate,
+    nextUpdate: new x509.Time(nextUpdate),
+    ...(revoked.length > 0 && { revokedCertificates: revoked }),
+    crlExtensions: [
+      authorityKeyIdentifier(key),
+      extension(x509.id_ce_cRLNumber, new x509.CRLNumber(Number(number))),
+    ],
+  });
+  const { algorithm, value } = signatureOf(tbsCertList, key);
+  const signed = { tbsCertList, signatureAlgorithm: algorithm, signature: value };
+  return Buffer.from(AsnConvert.serialize(new x509.CertificateList(signed)));
 }

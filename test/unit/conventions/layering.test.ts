@@ -26,6 +26,15 @@ const BACKUP_LIBRARIES = [
   "node:*",
 ];
 
+/** Only the files that issue certificates load the library that writes DER. */
+const ENCODER = [
+  "src/base/",
+  "node:crypto",
+  "node:net",
+  "@peculiar/asn1-schema",
+  "@peculiar/asn1-x509",
+];
+
 /** What a folder or file may import besides itself. Folders end with `/`; everything else is an exact name. */
 const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/base/": [],
@@ -89,6 +98,10 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/grpc/plain-socket.ts": ["node:fs", "node:net"],
   "src/x509/": ["src/base/", "node:crypto", "node:net", "node:tls"],
+  "src/x509/authority.ts": ENCODER,
+  "src/x509/certificate.ts": ENCODER,
+  "src/x509/revocation-list.ts": ENCODER,
+  "src/x509/signature.ts": ENCODER,
   "src/archive/": ["src/base/", "src/api/", "node:crypto", "node:zlib"],
   "src/backup/": BACKUP_LIBRARIES,
   "src/backup/s3.ts": [...BACKUP_LIBRARIES, "@aws-sdk/client-s3"],

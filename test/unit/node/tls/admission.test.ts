@@ -282,8 +282,18 @@ describe("a member that connects to others", () => {
 
   it("accepts self-signed certificates with --peer-auto-tls", async () => {
     const settings = loadConfig([...PEER_URLS, "--peer-auto-tls"], {}).peerTls;
-    const own = withOwnCertificate(settings, join(scene.folder, "a"), scene.logger, new Date());
-    const other = withOwnCertificate(settings, join(scene.folder, "b"), scene.logger, new Date());
+    const own = await withOwnCertificate(
+      settings,
+      join(scene.folder, "a"),
+      scene.logger,
+      new Date(),
+    );
+    const other = await withOwnCertificate(
+      settings,
+      join(scene.folder, "b"),
+      scene.logger,
+      new Date(),
+    );
     assert.equal(
       await dialed(await scene.opened(own), await scene.served(await scene.opened(other))),
       "ready",

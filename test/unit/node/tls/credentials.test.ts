@@ -262,7 +262,7 @@ describe("withOwnCertificate", () => {
       {},
     ).clientTls;
     const now = new Date();
-    const first = withOwnCertificate(settings, scene.folder, silentLogger, now);
+    const first = await withOwnCertificate(settings, scene.folder, silentLogger, now);
     assert.equal(
       first.pair?.certificate.path,
       join(scene.folder, "fixtures", "client", "cert.pem"),
@@ -274,7 +274,7 @@ describe("withOwnCertificate", () => {
       Math.floor(now.getTime() / 1000) * 1000 + 2 * 365 * 24 * HOUR_MS,
     );
     const again = await scene.opened(
-      withOwnCertificate(settings, scene.folder, silentLogger, new Date()),
+      await withOwnCertificate(settings, scene.folder, silentLogger, new Date()),
     );
     assert.equal(again.material.loaded[0]?.serial, held?.serial);
     const url = await scene.served(credentials);
@@ -312,41 +312,53 @@ describe("withOwnCertificate", () => {
   ] as const)
     it(`replaces ${what} that a power cut has left`, async () => {
       const settings = loadConfig([...URLS, "--auto-tls"], {}).clientTls;
-      withOwnCertificate(settings, scene.folder, silentLogger, new Date());
+      await withOwnCertificate(settings, scene.folder, silentLogger, new Date());
       writeFileSync(join(scene.folder, "fixtures", "client", name), content);
-      await scene.opened(withOwnCertificate(settings, scene.folder, scene.logger, new Date()));
+      await scene.opened(
+        await withOwnCertificate(settings, scene.folder, scene.logger, new Date()),
+      );
       assert.ok(scene.logged(/created a self-signed certificate/));
     });
 
   it("creates a new certificate when the old one has expired", async () => {
     const settings = loadConfig([...URLS, "--auto-tls"], {}).clientTls;
-    const serial = (now: number): string => {
-      const { pair } = withOwnCertificate(settings, scene.folder, silentLogger, new Date(now));
+    const serial = async (now: number): Promise<string> => {
+      const { pair } = await withOwnCertificate(
+        settings,
+        scene.folder,
+        silentLogger,
+        new Date(now),
+      );
       return new X509Certificate(readFileSync(pair?.certificate.path ?? "")).serialNumber;
     };
     const now = Date.now();
-    const first = serial(now - 366 * 24 * HOUR_MS);
-    const second = serial(now);
+    const first = await serial(now - 366 * 24 * HOUR_MS);
+    const second = await serial(now);
     assert.notEqual(second, first);
-    assert.equal(serial(now), second);
+    assert.equal(await serial(now), second);
   });
 
   it("can use a certificate that it created while the clock was ahead", async () => {
     const settings = loadConfig([...URLS, "--auto-tls"], {}).clientTls;
-    withOwnCertificate(settings, scene.folder, silentLogger, new Date(Date.now() + 48 * HOUR_MS));
-    const own = withOwnCertificate(settings, scene.folder, scene.logger, new Date());
+    await withOwnCertificate(
+      settings,
+      scene.folder,
+      silentLogger,
+      new Date(Date.now() + 48 * HOUR_MS),
+    );
+    const own = await withOwnCertificate(settings, scene.folder, scene.logger, new Date());
     const credentials = await scene.opened(own);
     scene.pki.trusted = String(credentials.material.server?.cert);
     assert.equal(await scene.asked(await scene.served(credentials)), "undefined");
   });
 
-  it("keeps its key if the clock is far ahead, with a certificate that is valid afterward", () => {
+  it("keeps its key if the clock is far ahead, with a certificate that is valid afterward", async () => {
     const settings = loadConfig([...URLS, "--auto-tls"], {}).clientTls;
     const read = (name: string): Buffer =>
       readFileSync(join(scene.folder, "fixtures/client", name));
-    withOwnCertificate(settings, scene.folder, silentLogger, new Date());
+    await withOwnCertificate(settings, scene.folder, silentLogger, new Date());
     const key = read("key.pem");
-    withOwnCertificate(settings, scene.folder, silentLogger, new Date("2100-01-01"));
+    await withOwnCertificate(settings, scene.folder, silentLogger, new Date("2100-01-01"));
     assert.deepEqual(read("key.pem"), key);
     const certificate = new X509Certificate(read("cert.pem"));
     assert.ok(certificate.checkPrivateKey(createPrivateKey(key)));
@@ -366,7 +378,7 @@ describe("withOwnCertificate", () => {
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, "cert.pem"), certificate);
     writeFileSync(join(folder, "key.pem"), key);
-    const own = withOwnCertificate(settings, scene.folder, silentLogger, new Date());
+    const own = await withOwnCertificate(settings, scene.folder, silentLogger, new Date());
     const { material, flaws } = await scene.opened(own);
     assert.deepEqual([material.server?.cert, material.server?.key, flaws], [certificate, key, []]);
   });

@@ -1,29 +1,32 @@
 // @slow
 /** Certificates that a trusted CA may issue, and that few clients have. None may end the member. */
 import assert from "node:assert/strict";
-import { createPrivateKey, generateKeyPairSync, X509Certificate } from "node:crypto";
+import { createPrivateKey, generateKeyPairSync } from "node:crypto";
 import { after, describe, it } from "node:test";
-import { subjectOf } from "../../../../src/x509/authority.ts";
-import { issueCertificate } from "../../../../src/x509/certificate.ts";
-import { bitString, oid, sequence, setOfOne, utf8 } from "../../../../src/x509/der.ts";
+import * as x509 from "@peculiar/asn1-x509";
+import { buildName, issueCertificate } from "../../../../src/x509/certificate.ts";
 import { encodePem } from "../../../../src/x509/pem.ts";
 import { HOUR_MS, Scene } from "./fixture.ts";
 
-const attribute = (id: string, value: Uint8Array) => setOfOne(sequence(oid(id), value));
-const commonName = (text: string) => attribute("2.5.4.3", utf8(text));
-const uniqueIdentifier = attribute("2.5.4.45", bitString(Buffer.from([1, 2, 3])));
+const uniqueIdentifier = new x509.RelativeDistinguishedName([
+  new x509.AttributeTypeAndValue({
+    type: "2.5.4.45",
+    // A bit string.
+    value: new x509.AttributeValue({ anyValue: Uint8Array.fromHex("030400010203").buffer }),
+  }),
+]);
 const hosts = (count: number) => Array.from({ length: count }, (_, at) => `t-${at}.example.org`);
 
 const scene = new Scene();
 after(() => scene.close());
 
-function useClientCertificate(subject: Uint8Array, names: readonly string[]): void {
+function useClientCertificate(subject: x509.Name, names: readonly string[]): void {
   const { authority } = scene.pki;
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const fields = {
     serial: 7n,
     subject,
-    issuer: subjectOf(new X509Certificate(authority.certificate).raw),
+    issuer: authority.subject,
     notBefore: new Date(Date.now() - HOUR_MS),
     notAfter: new Date(Date.now() + HOUR_MS),
     names,
@@ -36,12 +39,12 @@ function useClientCertificate(subject: Uint8Array, names: readonly string[]): vo
 
 describe("a client's certificate", () => {
   const cases = [
-    ["with 4,000 host names", sequence(commonName("large")), hosts(4_000), "large"],
-    ["with an empty subject", sequence(), hosts(1), "undefined"],
-    ["with two common names", sequence(commonName("a"), commonName("b")), hosts(1), "b"],
+    ["with 4,000 host names", buildName("large"), hosts(4_000), "large"],
+    ["with an empty subject", buildName(null), hosts(1), "undefined"],
+    ["with two common names", new x509.Name([...buildName("a"), ...buildName("b")]), hosts(1), "b"],
     [
       "whose subject has a part that is no text",
-      sequence(uniqueIdentifier, commonName("card")),
+      new x509.Name([uniqueIdentifier, ...buildName("card")]),
       hosts(1),
       "card",
     ],

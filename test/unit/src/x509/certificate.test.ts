@@ -4,6 +4,7 @@ import {
   createPrivateKey,
   createPublicKey,
   generateKeyPairSync,
+  hash,
   type KeyObject,
   X509Certificate,
 } from "node:crypto";
@@ -14,8 +15,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { connect, createServer } from "node:tls";
 import { CertificateAuthority, issueSelfSigned } from "../../../../src/x509/authority.ts";
-import { issueCertificate } from "../../../../src/x509/certificate.ts";
-import { encodeName } from "../../../../src/x509/names.ts";
+import { buildName, issueCertificate } from "../../../../src/x509/certificate.ts";
 import { decodePem } from "../../../../src/x509/pem.ts";
 import { readRevocationList } from "../../../../src/x509/revocation.ts";
 import { issueRevocationList } from "../../../../src/x509/revocation-list.ts";
@@ -112,6 +112,13 @@ describe("CertificateAuthority", () => {
     assert.match(await handshake(foreign, client, authority.certificate), /certificate|issuer/);
   });
 
+  it("keeps the key identifiers by which its earlier certificates name their CA", () => {
+    const { raw, publicKey } = new X509Certificate(authority.certificate);
+    const id = hash("sha256", publicKey.export({ type: "spki", format: "der" })).slice(0, 40);
+    assert.ok(raw.toString("hex").includes(`0414${id}`));
+    assert.ok(new X509Certificate(server.certificate).raw.toString("hex").includes(`8014${id}`));
+  });
+
   it("can be created again from its PEM", () => {
     const again = new CertificateAuthority(authority.certificate, authority.key);
     const { certificate } = again.issue({ ...VALID, commonName: "b", names: [], uses: ["client"] });
@@ -168,7 +175,7 @@ function ofEachKind(): { kind: string; der: Uint8Array; publicKey: KeyObject }[]
     RSA: generateKeyPairSync("rsa", { modulusLength: 2048 }),
     Ed25519: generateKeyPairSync("ed25519"),
   };
-  const subject = encodeName({ commonName: 'Zürich, "CH"', organizations: ["a", "b"] });
+  const subject = buildName('Zürich, "CH"', ["a", "b"]);
   return Object.entries(pairs).map(([kind, { publicKey, privateKey }]) => {
     const fields = { ...VALID, subject, issuer: subject, names: HERE, uses: ["server"] as const };
     const der = issueCertificate({ ...fields, serial: 200n }, publicKey, privateKey);
@@ -188,7 +195,7 @@ describe("issueCertificate", () => {
 
   it("encodes dates after 2049", () => {
     const { publicKey, privateKey } = generateKeyPairSync("ed25519");
-    const subject = encodeName({ commonName: null, organizations: [] });
+    const subject = buildName(null);
     const notAfter = new Date("2051-02-03T04:05:06Z");
     const der = issueCertificate(
       {
@@ -210,7 +217,7 @@ describe("issueCertificate", () => {
 
   it("rejects keys that cannot sign", () => {
     const { publicKey, privateKey } = generateKeyPairSync("x25519");
-    const subject = encodeName({ commonName: "x", organizations: [] });
+    const subject = buildName("x");
     assert.throws(
       () =>
         issueCertificate(
