@@ -56,13 +56,13 @@ export function say(line: string): void {
 }
 
 /** Calls `use` with a folder that only this user can read, and deletes it afterwards. */
-export function withFolder(use: (folder: string) => void): void {
+export function withFolder<T>(use: (folder: string) => T): T {
   const folder = mkdtempSync(join(tmpdir(), "quorate-"));
   // Ignoring SIGINT makes Ctrl-C end only the child program. Its failure then leads to the deletion of the folder.
   const ignore = (): void => {};
   process.on("SIGINT", ignore);
   try {
-    use(folder);
+    return use(folder);
   } finally {
     process.off("SIGINT", ignore);
     rmSync(folder, { recursive: true, force: true });

@@ -51,13 +51,13 @@ export function images(options: ReleaseOptions): void {
   writeImages(chooseTarget("images", options), findBuilder(options.builder));
 }
 
-export function release(options: ReleaseOptions): void {
+export async function release(options: ReleaseOptions): Promise<void> {
   const target = chooseTarget("release", options);
   const { image, etcdImage, output } = target;
   requireProgram("helm", "Install it: https://helm.sh/docs/intro/install/");
   const builder = findBuilder(options.builder);
   writeImages(target, builder);
-  for (const architecture of ARCHITECTURES) writeTarball(output, architecture);
+  for (const architecture of ARCHITECTURES) await writeTarball(output, architecture);
   packageChart(image, output);
   const installManifest = readFileSync(join(ROOT, INSTALL_PATH), "utf8");
   writeFileSync(join(output, "install.yaml"), withImage(installManifest, image));

@@ -18,7 +18,6 @@ import { runCtl } from "./ctl.ts";
 import { logLines, podsOf } from "./logs.ts";
 import { redactObject, redactText } from "./redact.ts";
 import { type Session, clusterOf } from "./session.ts";
-import { type TarEntry, tar } from "./tar.ts";
 
 const LOG_LINES = 5000;
 const DOCTOR_FILE = "doctor.json";
@@ -69,7 +68,7 @@ export const REPORT_COMMAND = command({
 
 class Report {
   readonly #session: Session;
-  readonly #entries: TarEntry[] = [];
+  readonly #entries: { readonly name: string; readonly body: Buffer }[] = [];
   /** One line for each thing that could not be read. */
   readonly #errors: string[] = [];
 
@@ -173,11 +172,16 @@ class Report {
     const now = this.#session.time.wall();
     const about = [`kubectl-quorate ${QUORATE_VERSION}, ${new Date(now).toISOString()}`];
     this.#add("about.txt", `${[...about, ...this.#errors].join("\n")}\n`);
-    return await promisify(gzip)(tar(this.#entries, Math.floor(now / 1000)));
+    const { packTar } = await import("modern-tar");
+    const entries = this.#entries.map(({ name, body }) => ({
+      header: { name, size: body.length, mtime: new Date(now) },
+      body,
+    }));
+    return await promisify(gzip)(await packTar(entries));
   }
 
   #add(path: string, text: string): void {
-    this.#entries.push({ path, bytes: Buffer.from(text) });
+    this.#entries.push({ name: path, body: Buffer.from(text) });
   }
 
   /** Records an error and continues, because an incomplete report is better than none. */

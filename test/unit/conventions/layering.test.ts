@@ -220,6 +220,7 @@ const OPERATOR: Program = {
     "src/backup/transfer/space.ts": ["cluster/plan/", "cluster/observe/", "cluster/status/"],
     "@kubernetes/client-node": ["kube/", "cluster/objects/", "backup/"],
     undici: ["kube/"],
+    "modern-tar": ["plugin/report.ts", "deploy/tarball.ts"],
     croner: ["backup/cron.ts"],
     "prom-client": [],
     yaml: ["api/", "plugin/", "deploy/"],
