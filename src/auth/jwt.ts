@@ -1,6 +1,9 @@
 /**
  * JSON Web Tokens (RFC 7519, in the compact form of RFC 7515) with etcd's claims: `username`, `revision` and `exp`. Members do
  * not store tokens, because the key is enough to verify them.
+ *
+ * No synchronous library can replace this file yet. 0.5.0 signs with the longest salt for PS256, PS384, and PS512, and both
+ * fast-jwt and jsonwebtoken reject those tokens, which a cluster with such members still issues.
  */
 import {
   constants,
@@ -165,7 +168,10 @@ export class JwtTokens {
     if (secret !== null) return createHmac(digest, secret).update(text).digest();
     if (signing === null) throw configurationError("a public key cannot sign tokens");
     if (family === "EdDSA") return sign(null, text, signing);
-    return sign(digest, text, { key: signing, ...this.#signatureOptions() });
+    return sign(digest, text, {
+      key: signing,
+      ...this.#signatureOptions(constants.RSA_PSS_SALTLEN_DIGEST),
+    });
   }
 
   #hasValidSignature(text: Uint8Array, signature: Buffer): boolean {
@@ -177,17 +183,15 @@ export class JwtTokens {
     }
     if (verifying === null) return false;
     if (family === "EdDSA") return verify(null, text, verifying, signature);
-    return verify(digest, text, { key: verifying, ...this.#signatureOptions() }, signature);
+    const options = this.#signatureOptions(constants.RSA_PSS_SALTLEN_AUTO);
+    return verify(digest, text, { key: verifying, ...options }, signature);
   }
 
-  #signatureOptions(): object {
+  /** RFC 7518 requires a salt as long as the digest. Like etcd, a member accepts one of any length. */
+  #signatureOptions(saltLength: number): object {
     switch (this.#method.family) {
       case "PS":
-        // Signs with the longest salt, and accepts a salt of any length.
-        return {
-          padding: constants.RSA_PKCS1_PSS_PADDING,
-          saltLength: constants.RSA_PSS_SALTLEN_AUTO,
-        };
+        return { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength };
       case "ES":
         // RFC 7518 requires the two numbers of the signature side by side, not in Node's default encoding, DER.
         return { dsaEncoding: "ieee-p1363" };

@@ -1,6 +1,13 @@
 // @slow
 import assert from "node:assert/strict";
-import { createHmac, generateKeyPairSync, type KeyObject } from "node:crypto";
+import {
+  constants,
+  createHmac,
+  generateKeyPairSync,
+  sign,
+  verify,
+  type KeyObject,
+} from "node:crypto";
 import { describe, it } from "node:test";
 import { JWT_METHODS, JwtTokens } from "../../../../src/auth/jwt.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
@@ -72,6 +79,24 @@ describe("JwtTokens", () => {
       assert.equal(signer.canSign, true);
       assert.deepEqual(verifier.verify(signer.sign(CLAIMS, 0), 1), CLAIMS);
       assert.throws(() => verifier.sign(CLAIMS, 0), QuorateError);
+    }
+  });
+
+  it("signs with a salt as long as the digest, as RFC 7518 requires, and accepts a longer one", () => {
+    const padding = constants.RSA_PKCS1_PSS_PADDING;
+    for (const bits of [256, 384, 512]) {
+      const tokens = tokensOf(`PS${bits}`);
+      const [header, body, signature = ""] = tokens.sign(CLAIMS, 0).split(".");
+      const text = Buffer.from(`${header}.${body}`);
+      const strict = { key: RSA.publicKey, padding, saltLength: bits / 8 };
+      assert.ok(verify(`sha${bits}`, text, strict, Buffer.from(signature, "base64url")));
+      // This is how 0.5.0 signs.
+      const saltLength = constants.RSA_PSS_SALTLEN_MAX_SIGN;
+      const longest = sign(`sha${bits}`, text, { key: RSA.privateKey, padding, saltLength });
+      assert.deepEqual(
+        tokens.verify(`${text.toString()}.${longest.toString("base64url")}`, 1),
+        CLAIMS,
+      );
     }
   });
 
