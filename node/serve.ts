@@ -28,6 +28,7 @@ import { findDamageIn } from "./integrity/damage.ts";
 import { Access } from "./http/gateway/access.ts";
 import { Gateway } from "./http/gateway/gateway.ts";
 import { buildHttp, buildHttpStreams, reportingRejections } from "./http/http-routes.ts";
+import { buildPeerHttp } from "./http/peer-routes.ts";
 import { listenAll } from "./http/listen.ts";
 import type { MemberLogger } from "./runtime/logger.ts";
 import { Authenticator } from "./auth/authenticator.ts";
@@ -323,7 +324,7 @@ function startPolls(
 function buildPeerServer(options: ServeOptions, member: Member, clientRouter: Router): GrpcServer {
   return new GrpcServer({
     router: buildPeerRouter(member, member.snapshots.inbox, member.integrity, clientRouter),
-    http: null,
+    http: buildPeerHttp(member),
     limits: {
       ...defaultLimits,
       backpressureBytes: member.config.connectionBacklogBytes,

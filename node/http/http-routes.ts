@@ -19,9 +19,9 @@ import { health, probes, ready, type StuckWork, type HealthContext } from "./hea
 import { ETCD_VERSION, QUORATE_VERSION } from "../runtime/version.ts";
 import { isRoute, notFound } from "./route-table.ts";
 
-const TEXT = { "content-type": "text/plain; charset=utf-8" };
-const JSON_TYPE = { "content-type": "application/json" };
-const METHOD_NOT_ALLOWED: HttpResponse = {
+export const TEXT = { "content-type": "text/plain; charset=utf-8" };
+export const JSON_TYPE = { "content-type": "application/json" };
+export const METHOD_NOT_ALLOWED: HttpResponse = {
   status: 405,
   headers: { ...TEXT, allow: "GET" },
   body: "Method Not Allowed\n",
@@ -136,7 +136,7 @@ async function answer(
   }
 }
 
-function version(context: HealthContext): HttpResponse {
+export function version(context: Pick<HealthContext, "machine">): HttpResponse {
   const body = JSON.stringify({
     etcdserver: ETCD_VERSION,
     etcdcluster: clusterVersionOf(context.machine),
