@@ -14,10 +14,14 @@ import { helpText } from "./cli/help.ts";
 import { describeFinding, findDamageIn, restartToRebuild } from "./integrity/damage.ts";
 import type { Finding } from "./storage/rebuild-request.ts";
 import { openLogger, type MemberLogger } from "./runtime/logger.ts";
+import { REMOVED_REFUSAL } from "./peer/handshake.ts";
 import { programOf } from "./runtime/program.ts";
 import { memoryLimitBytes } from "./runtime/process-limits.ts";
 import { serve, type Running } from "./serve.ts";
 import { etcdVersionText, versionText } from "./runtime/version.ts";
+
+const REMOVED_ADVICE =
+  "this member was removed from the cluster. If its start script did that, look there for a test such as '-f member/snap/db', and use -e instead: in Quorate, that path is a directory";
 
 const EXIT_FAILURE = 1;
 /** Tells a supervisor that another start would fail too. */
@@ -83,6 +87,7 @@ async function run(config: Config, logger: MemberLogger): Promise<void> {
     ).unref();
     void (running?.stop() ?? Promise.resolve()).then(() => {
       logger.info({}, "stopped");
+      if (reason === REMOVED_REFUSAL) logger.warn({}, REMOVED_ADVICE);
       logger.flush();
       process.exit(0);
     }, onFatal);

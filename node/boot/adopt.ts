@@ -12,11 +12,11 @@
  * 2. Create `ETCD_BLOCKER`, which makes etcd fail to start. Rename `snap`, the directory with etcd's database, to `keptName`.
  *    This rename is the point of no return: from then on, each start completes step 3.
  *
- * 3. Put a text file, the note, in the place of `snap`, which also makes etcd fail. Move etcd's WAL files aside, move the new log
- *    in, and delete the blocker and `ADOPTING`. Each part can be repeated, and etcd fails to start after each part.
+ * 3. Give `snap` the placeholder, which also makes etcd fail. Move etcd's WAL files aside, move the new log in, and delete the
+ *    blocker and `ADOPTING`. Each part can be repeated, and etcd fails to start after each part.
  */
 import { createHash } from "node:crypto";
-import { existsSync, renameSync, rmSync, statSync } from "node:fs";
+import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { encodeStoredMember, storedMember } from "../../src/api/gen/command.ts";
 import { Bucket } from "../../src/backend/buckets.ts";
@@ -24,32 +24,30 @@ import { openStore } from "../../src/backend/open-store.ts";
 import { toRecordKey } from "../../src/backend/record.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
-import { replaceFileNow } from "../../src/process/replace-file.ts";
 import { makeDirectoryNow, syncDirectoryNow } from "../../src/process/sync-directory.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import type { Member } from "../../src/state-machine/members.ts";
 import type { Config } from "../config/config.ts";
 import { isFreshlyRestored } from "../etcd-database/members.ts";
 import { translate } from "../etcd-database/requests.ts";
-import {
-  isUsedDatabase,
-  openStoppedEtcd,
-  type StoppedEtcd,
-} from "../etcd-database/stopped-etcd.ts";
+import { openStoppedEtcd, type StoppedEtcd } from "../etcd-database/stopped-etcd.ts";
 import { DataDir, type Identity, NO_FENCE } from "../storage/data-dir.ts";
 import { DiskError, explainDisk } from "../storage/disk-error.ts";
 import { savePeers } from "../storage/peers-file.ts";
+import { writePlaceholder } from "../storage/placeholder.ts";
 import { applyEntry } from "../storage/replay-log.ts";
 import { StoreWriter } from "../storage/store-writer.ts";
 import {
   databaseOf,
+  ensurePlaceholder,
   ETCD_LOCK,
   freeName,
+  hasUsedDatabase,
+  KEPT_ETCD,
   moveEtcdWalAside,
   needsAdoption,
   blockEtcd,
   unblockEtcd,
-  etcdSnapPath,
   twoStoresError,
 } from "./etcd-data.ts";
 import { moveFiles } from "./move-files.ts";
@@ -68,6 +66,8 @@ import { mayEndByItself, TooEarlyError } from "../storage/too-early.ts";
  * some of etcd's files have too.
  */
 const NEW_LOG = "adopting";
+/** The draft of the directory that replaces etcd's `snap`. */
+const NEW_SNAP = "snap.new";
 /**
  * The cluster version under which the pending entries are applied, which are those that etcd's WAL has and its database lacks.
  * They must have the effect that they would have in etcd. The cluster version selects the rules for applying entries: this one
@@ -76,9 +76,6 @@ const NEW_LOG = "adopting";
 const ETCD_RULES_VERSION = "3.7.0";
 /** The values of --v2-deprecation with which etcd deletes the keys of the v2 API. */
 const DROPPING_V2: readonly string[] = ["write-only-drop-data", "gone"];
-const SNAP_NOTE = `Quorate has adopted this data directory. This file keeps etcd from starting on it.
-To go back to etcd with the current data, stop Quorate and run: quorate revert --data-dir=DIR [--wal-dir=DIR]
-`;
 
 /**
  * Adopts etcd's data directory, and resolves with the result of `checkCanStart`. That function runs before anything changes, and
@@ -100,7 +97,7 @@ export async function adopt<T>(
   if (keptName !== null && existsSync(join(dataDir.member, keptName)))
     checkResult = await checkCanStart();
   else {
-    keptName = freeName(dataDir, "kept-etcd");
+    keptName = freeName(dataDir, KEPT_ETCD);
     try {
       checkResult = await buildAndLockOut({ config, logger, dataDir }, keptName, checkCanStart);
     } catch (error) {
@@ -112,7 +109,7 @@ export async function adopt<T>(
       throw error;
     }
   }
-  await finish(dataDir, keptName);
+  await finish({ config, logger, dataDir }, keptName);
   logger.warn(
     { kept: [dataDir.member, dataDir.wal].map((directory) => join(directory, keptName)) },
     "adopted etcd's data directory; its files are kept, and 'quorate revert' converts the current data back",
@@ -157,8 +154,11 @@ async function buildAndLockOut<T>(
   await Promise.race([createData(options, dataDir, etcd, keptName), backgroundFailure]).catch(
     throwAdoptionError,
   );
+  writePlaceholder(join(member, NEW_SNAP));
   blockEtcd(wal);
-  renameSync(etcdSnapPath(dataDir), join(member, keptName));
+  // A start script would take the member for an empty one between these two calls. A directory cannot replace a file in one.
+  renameSync(dataDir.snapPath, join(member, keptName));
+  renameSync(join(member, NEW_SNAP), dataDir.snapPath);
   return checkResult;
 }
 
@@ -263,26 +263,20 @@ async function applyPending(
   }
 }
 
-/** Step 3: replaces etcd's remaining files with the note and the new log. */
-async function finish(dataDir: DataDir, keptName: string): Promise<void> {
+/** Step 3: replaces etcd's remaining files with the placeholder and the new log. */
+async function finish({ dataDir, logger }: Adoption, keptName: string): Promise<void> {
   const { member, wal } = dataDir;
   // The new log is still in `NEW_LOG`, unless an earlier attempt has moved it in.
   if (!dataDir.hasLog && !existsSync(join(wal, NEW_LOG)))
     throw new TooEarlyError(`${wal} holds no log: use the same --wal-dir as before`);
   syncDirectoryNow(member);
-  const database = databaseOf(dataDir);
   // `snap` was renamed in step 2, so a database there comes from an etcd that has started since. If that etcd has used the
   // database, or if that cannot be determined, the user must choose which data to keep.
-  if (existsSync(database) && (await isUsedDatabase(database).catch(() => true)))
-    throw twoStoresError(dataDir);
-  // If `snap` is a directory, an etcd that failed at the blocker has left an empty database in it, which is deleted. If it is a
-  // file, it is the note of an earlier attempt, and is not deleted: the blocker may be gone, so that only the note stops etcd.
-  if (statSync(etcdSnapPath(dataDir), { throwIfNoEntry: false })?.isDirectory() === true)
-    rmSync(etcdSnapPath(dataDir), { recursive: true });
-  replaceFileNow(etcdSnapPath(dataDir), SNAP_NOTE);
+  if (await hasUsedDatabase(dataDir)) throw twoStoresError(dataDir);
   moveEtcdWalAside(wal, keptName);
+  await ensurePlaceholder(dataDir, logger);
   moveFiles(join(wal, NEW_LOG), wal, () => true);
-  for (const path of [join(wal, NEW_LOG), join(member, ETCD_LOCK)])
+  for (const path of [join(wal, NEW_LOG), join(member, NEW_SNAP), join(member, ETCD_LOCK)])
     rmSync(path, { recursive: true, force: true });
   unblockEtcd(wal);
   dataDir.writeText("ADOPTING", null);
@@ -291,7 +285,8 @@ async function finish(dataDir: DataDir, keptName: string): Promise<void> {
 /** Undoes steps 1 and 2, as long as `snap` is in its place. */
 function dropAttempt(dataDir: DataDir): void {
   dataDir.dropUnfinished();
-  rmSync(join(dataDir.wal, NEW_LOG), { recursive: true, force: true });
+  for (const path of [join(dataDir.wal, NEW_LOG), join(dataDir.member, NEW_SNAP)])
+    rmSync(path, { recursive: true, force: true });
   unblockEtcd(dataDir.wal);
   syncDirectoryNow(dataDir.member);
   dataDir.writeText("ADOPTING", null);

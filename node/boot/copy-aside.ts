@@ -9,6 +9,7 @@ import { basename, dirname, join } from "node:path";
 import { QuorateError } from "../../src/base/errors.ts";
 import { diskSizeOf } from "../storage/free-space.ts";
 import type { DataDir } from "../storage/data-dir.ts";
+import { writePlaceholder } from "../storage/placeholder.ts";
 import { syncDirectory } from "../../src/process/sync-directory.ts";
 
 /** Files that never change once the process that created them has ended. For these, a hard link is as good as a copy. */
@@ -61,6 +62,8 @@ export async function copyAside(dataDir: DataDir, label: string): Promise<string
     );
   }
   await copyFiles(filesToCopy, partial);
+  // A person may put the copy in the place of the member's directory.
+  writePlaceholder(join(partial, basename(dataDir.snapPath)));
   await rename(partial, target);
   await syncDirectory(dataDir.root);
   return target;

@@ -6,18 +6,20 @@
  * - In a migration, the user has restored etcd's data into `<data-dir>/quorate`, and etcd's outdated files remain beside it.
  *
  * ```
- * <data-dir>/member/snap/    etcd's database `db`, and its snapshots. After an adoption, `snap` is a file, which makes etcd fail
+ * <data-dir>/member/snap/    etcd's database `db`, and its snapshots. Quorate has a placeholder there (placeholder.ts)
  * <data-dir>/member/wal/     etcd's WAL, unless --wal-dir puts it elsewhere. Quorate's files there have other names
  * ```
  */
-import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { codeOf, QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { syncDirectoryNow } from "../../src/process/sync-directory.ts";
 import type { Config } from "../config/config.ts";
 import { ETCD_WAL_ENTRY, walFilesOf } from "../etcd-database/wal.ts";
-import { DataDir } from "../storage/data-dir.ts";
+import { DataDir, entriesOf, mayBeData } from "../storage/data-dir.ts";
+import { isDiskFull } from "../storage/disk-error.ts";
+import { hasEtcdDatabase, hasPlaceholder, writePlaceholder } from "../storage/placeholder.ts";
 import { moveFiles } from "./move-files.ts";
 import { TooEarlyError } from "../storage/too-early.ts";
 
@@ -33,15 +35,12 @@ const MIGRATED_DIR = "quorate";
 export const ETCD_BLOCKER = "ffffffffffffffff-ffffffffffffffff.wal";
 /** The name of the temporary directory that a member needs while it locks etcd's WAL (stopped-etcd.ts). */
 export const ETCD_LOCK = "ETCD-LOCK";
-
-/** Returns the path of etcd's directory `snap`. */
-export function etcdSnapPath({ member }: DataDir): string {
-  return join(member, "snap");
-}
+/** etcd's files are kept in numbered directories, such as `kept-etcd.1`. */
+export const KEPT_ETCD = "kept-etcd";
 
 /** Returns the path of etcd's database. */
 export function databaseOf(dataDir: DataDir): string {
-  return join(etcdSnapPath(dataDir), "db");
+  return join(dataDir.snapPath, "db");
 }
 
 /**
@@ -60,7 +59,7 @@ export function databaseOf(dataDir: DataDir): string {
  */
 export function needsAdoption(dataDir: DataDir): boolean {
   const { root, member, wal } = dataDir;
-  const [hasDatabase, hasWal] = [existsSync(databaseOf(dataDir)), hasEtcdWal(wal)];
+  const [hasDatabase, hasWal] = [hasEtcdDatabase(dataDir.snapPath), hasEtcdWal(wal)];
   // `ADOPTING` exists during an adoption, and names the directory in which etcd's files are kept.
   const keptName = dataDir.readText("ADOPTING")?.trim();
   if (keptName !== undefined) {
@@ -102,16 +101,51 @@ export function needsAdoption(dataDir: DataDir): boolean {
  * Checks a directory that has Quorate's data. Throws "configuration" if etcd's data was copied into it, or etcd has served there.
  */
 export function refuseTwoStores(dataDir: DataDir): void {
-  const { member, wal } = dataDir;
-  // An etcd that fails on Quorate's directory leaves an empty database, but no WAL.
-  if (existsSync(databaseOf(dataDir)) && [wal, join(member, "wal")].some(hasEtcdWal))
-    throw twoStoresError(dataDir);
+  if (hasEtcdStore(dataDir)) throw twoStoresError(dataDir);
+}
+
+function hasEtcdStore({ member, wal, snapPath }: DataDir): boolean {
+  // An etcd that fails on a directory without the placeholder leaves an empty database, but no WAL.
+  return hasEtcdDatabase(snapPath) && [wal, join(member, "wal")].some(hasEtcdWal);
+}
+
+/** Whether `snap` has a database to which etcd has applied an entry, or one of which that cannot be determined. */
+export async function hasUsedDatabase(dataDir: DataDir): Promise<boolean> {
+  if (!hasEtcdDatabase(dataDir.snapPath)) return false;
+  const { isUsedDatabase } = await import("../etcd-database/stopped-etcd.ts");
+  return await isUsedDatabase(databaseOf(dataDir)).catch(() => true);
+}
+
+/**
+ * Gives a directory that has Quorate's data the placeholder, if it lacks one. A database of etcd in that place is set aside, or
+ * deleted if it is empty. A member can serve without the placeholder, so a lack of space or permission causes only a warning.
+ */
+export async function ensurePlaceholder(dataDir: DataDir, logger: Logger): Promise<void> {
+  const { member, snapPath } = dataDir;
+  // Only a person can choose between two stores.
+  if (hasPlaceholder(snapPath) || hasEtcdStore(dataDir)) return;
+  try {
+    if (await hasUsedDatabase(dataDir)) {
+      const kept = join(member, freeName(dataDir, KEPT_ETCD));
+      renameSync(snapPath, kept);
+      logger.warn({ kept }, "set aside a database of etcd that this member does not use");
+    } else if (hasEtcdDatabase(snapPath)) rmSync(databaseOf(dataDir));
+    // Up to 0.5.0, an adoption left a note with the name `snap`.
+    else if (statSync(snapPath, { throwIfNoEntry: false })?.isFile() === true) rmSync(snapPath);
+    writePlaceholder(snapPath);
+  } catch (error) {
+    if (!isDiskFull(error) && !["EACCES", "EPERM"].includes(codeOf(error) ?? "")) throw error;
+    logger.warn(
+      { path: databaseOf(dataDir), reason: QuorateError.from(error).message },
+      "could not create the placeholder for etcd's database, so a start script may take this member for an empty one",
+    );
+  }
 }
 
 /** Returns the error for a directory that has the data of both etcd and Quorate. */
 export function twoStoresError(dataDir: DataDir): QuorateError {
   return refusal(
-    `${dataDir.root} holds data of both etcd and Quorate, which may differ. To serve Quorate's, move ${etcdSnapPath(dataDir)} elsewhere. To serve etcd's, move only that directory and etcd's WAL files (*-*.wal) into a new data directory`,
+    `${dataDir.root} holds data of both etcd and Quorate, which may differ. To serve Quorate's, move ${dataDir.snapPath} elsewhere. To serve etcd's, move only that directory and etcd's WAL files (*-*.wal) into a new data directory`,
   );
 }
 
@@ -169,7 +203,7 @@ export async function blockMigratedEtcd(
   const root = etcdDirOf(dataDir);
   if (root === null) return;
   const etcd = new DataDir(root, etcdDirOf(walDir));
-  if (!existsSync(databaseOf(etcd)) || !hasEtcdWal(etcd.wal)) return;
+  if (!hasEtcdDatabase(etcd.snapPath) || !hasEtcdWal(etcd.wal)) return;
   const blocker = join(etcd.wal, ETCD_BLOCKER);
   try {
     // Taking etcd's lock fails if etcd is running, as during a rehearsal of the migration. Such an etcd gets no blocker, because
@@ -220,7 +254,7 @@ export function freeName({ member, wal }: DataDir, prefix: string): string {
  */
 function mayHaveMember(directory: string): boolean {
   try {
-    return statSync(join(directory, "member")).isDirectory();
+    return entriesOf(join(directory, "member")).some(mayBeData);
   } catch (error) {
     const code = codeOf(error);
     return code !== "ENOENT" && code !== "ENOTDIR" && existsSync(directory);

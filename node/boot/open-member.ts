@@ -15,6 +15,7 @@ import type { Member } from "../../src/state-machine/members.ts";
 import { NO_MEMBER, type HardState, type Index, type Term } from "../../src/raft/types.ts";
 import { Wal } from "../../src/wal/wal.ts";
 import { type Bootstrap, bootstrap, findPeers } from "./bootstrap.ts";
+import { ensurePlaceholder } from "./etcd-data.ts";
 import { type ForceOptions, forceNew, recordForceFlag } from "./force-new.ts";
 import { refuseLoneMember } from "./lone-member.ts";
 import { readForceRequest } from "./force-request.ts";
@@ -259,11 +260,13 @@ async function openNew(attempt: Attempt): Promise<OpenedCore> {
   savePeers(dataDir, members ?? peers, identity.memberId);
   recordForceFlag(dataDir, options.force);
   dataDir.writeIdentity(identity);
+  await ensurePlaceholder(dataDir, logger);
   return { ...data, hardState, peers, rebuilt: false };
 }
 
 async function openExisting(attempt: Attempt): Promise<OpenedCore> {
   const { options, dataDir } = attempt;
+  if (options.isCommand !== true) await ensurePlaceholder(dataDir, options.logger);
   await forceIfAsked(options, dataDir);
   const identity = dataDir.readIdentity();
   // A member that finds its data damaged leaves this request for its next start.

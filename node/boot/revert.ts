@@ -22,16 +22,15 @@ import { buildSnapFile } from "../etcd-database/snap-file.ts";
 import { buildWalFile, FIRST_WAL_FILE, walFilesOf } from "../etcd-database/wal.ts";
 import { DataDir, LOG_FILE, MEMBER_ENTRY } from "../storage/data-dir.ts";
 import { readPeers } from "../storage/peers-file.ts";
+import { hasEtcdDatabase } from "../storage/placeholder.ts";
 import { replayLog } from "../storage/replay-log.ts";
 import { refuseUnfinishedRestore } from "../storage/unfinished-restore.ts";
 import {
-  databaseOf,
   freeName,
   moveEtcdWalAside,
   blockEtcd,
   refuseTwoStores,
   unblockEtcd,
-  etcdSnapPath,
 } from "./etcd-data.ts";
 import { moveFiles } from "./move-files.ts";
 import { type Opened, openMember, takeLock } from "./open-member.ts";
@@ -52,7 +51,7 @@ export async function revert(config: Config, signal: AbortSignal): Promise<strin
   else {
     refuseUnfinishedRestore(dataDir);
     if (!dataDir.hasMember) {
-      const text = existsSync(databaseOf(dataDir)) ? "is etcd's already" : "holds no member";
+      const text = hasEtcdDatabase(dataDir.snapPath) ? "is etcd's already" : "holds no member";
       throw new QuorateError("configuration", `--data-dir=${dataDir.root} ${text}`);
     }
     refuseTwoStores(dataDir);
@@ -118,12 +117,12 @@ function finish(dataDir: DataDir, keptName: string): void {
   // If `newSnap` is gone, an earlier attempt has already put it in place.
   if (existsSync(newSnap)) {
     blockEtcd(wal);
-    // etcd keeps its database in `member/snap`. Whatever has that name now is either the file that Quorate left when it took over
-    // etcd's data, or the remains of an etcd that failed to start.
-    rmSync(etcdSnapPath(dataDir), { recursive: true, force: true });
     // Any WAL files of etcd that are here now do not belong to the new database, so they are moved aside.
     moveEtcdWalAside(wal, keptName);
-    renameSync(newSnap, etcdSnapPath(dataDir));
+    // `snap` has the placeholder, or the remains of an etcd that failed to start. It is replaced at once, because a start script
+    // would take the member for an empty one without it.
+    rmSync(dataDir.snapPath, { recursive: true, force: true });
+    renameSync(newSnap, dataDir.snapPath);
     syncDirectoryNow(member);
   }
   moveFiles(newWal, wal, () => true);

@@ -25,7 +25,7 @@
  *   FORCED                  only if the last start had --force-new-cluster, which the next one then ignores
  *   RESTORING               only while `quorate snapshot restore` writes the directory
  *   ADOPTING, REVERTING     only while etcd's directory becomes this one, or the reverse (node/boot/adopt.ts, revert.ts)
- *   snap                    only after an adoption: a note that makes etcd fail to start on this directory
+ *   snap/db/                a placeholder for etcd's database, which start scripts look for (placeholder.ts)
  *   kept-etcd.<n>/          etcd's files from before an adoption; wal/ has a directory of the same name
  *   kept-quorate.<n>/       Quorate's files from before a revert to etcd
  *   RESERVE                 only while the disk has little space: holds some back for the store (disk-space.ts)
@@ -55,6 +55,7 @@ import type { MemberId } from "../../src/raft/types.ts";
 import { discardStoreNow, isThere, mustKeepStore } from "./discard-store.ts";
 import { explainDisk } from "./disk-error.ts";
 import { DiskSpace } from "./disk-space.ts";
+import { dropPlaceholder, isPlaceholderNote } from "./placeholder.ts";
 import {
   makeDirectoryNow,
   syncDirectoryNow,
@@ -137,6 +138,11 @@ export class DataDir {
 
   get lockPath(): string {
     return join(this.member, "LOCK");
+  }
+
+  /** Has etcd's database in etcd's directory, and the placeholder in Quorate's. */
+  get snapPath(): string {
+    return join(this.member, "snap");
   }
 
   get eventsPath(): string {
@@ -393,9 +399,8 @@ export class DataDir {
 
   /** Throws "configuration" if the directory holds files that Quorate did not create. */
   checkForeign(): void {
-    const entries = entriesOf(this.member);
     const foreign =
-      entries.find(({ name }) => !MEMBER_ENTRY.test(name)) ??
+      entriesOf(this.member).find((entry) => !MEMBER_ENTRY.test(entry.name) && mayBeData(entry)) ??
       entriesOf(this.wal).find((entry) => entry.isFile() && !LOG_FILE.test(entry.name));
     if (foreign === undefined) return;
     throw new QuorateError(
@@ -413,6 +418,7 @@ export class DataDir {
       else rmSync(path, { recursive: true, force: true });
     }
     if (isThere(this.wal)) this.dropLog();
+    dropPlaceholder(this.snapPath);
   }
 
   #write(name: string, text: string): void {
@@ -420,7 +426,19 @@ export class DataDir {
   }
 }
 
-function entriesOf(directory: string): Dirent[] {
+/** Whether the entry is or contains a file that could be data. `lost+found` belongs to the file system, and does not count. */
+export function mayBeData(entry: Dirent): boolean {
+  const path = join(entry.parentPath, entry.name);
+  if (entry.name === "lost+found" || isPlaceholderNote(path)) return false;
+  try {
+    return !entry.isDirectory() || entriesOf(path).some(mayBeData);
+  } catch {
+    // A directory that cannot be read may hold anything.
+    return true;
+  }
+}
+
+export function entriesOf(directory: string): Dirent[] {
   return isThere(directory) ? readdirSync(directory, { withFileTypes: true }) : [];
 }
 

@@ -163,7 +163,7 @@ describe("the directory of a single etcd", () => {
     assert.deepEqual(await contentOf(site.member), expected);
     await site.member.stop("SIGTERM");
     const snap = join(site.member.dataDir, "member", "snap");
-    rmSync(snap);
+    rmSync(snap, { recursive: true });
     await succeed(merge);
     assert.match(await site.refusal(), /holds data of both etcd and Quorate/);
     rmSync(snap, { recursive: true });
@@ -195,7 +195,7 @@ describe("the directory of a single etcd", () => {
     await site.member.stop("SIGTERM");
     const member = join(site.member.dataDir, "member");
     writeFileSync(join(member, "ADOPTING"), "kept-etcd.1\n");
-    rmSync(join(member, "snap"));
+    rmSync(join(member, "snap"), { recursive: true });
     cpSync(join(member, "kept-etcd.1"), join(member, "snap"), { recursive: true });
     assert.equal(await site.tryStart("quorate"), false);
     assert.match(site.log, /holds data of both etcd and Quorate/);

@@ -137,11 +137,6 @@ describe("Quorate under etcd's names", () => {
         1,
         /"migrate" .*Quorate does not have it/,
       ],
-      [
-        "etcdutl snapshot restore a/member/snap/db --skip-hash-check",
-        1,
-        /takes the data directory/,
-      ],
       ["etcd grpc-proxy start", 2, /^etcd: .*Quorate does not have it/],
       [
         "ETCD_ROOT_PASSWORD=a etcd --listen-peer-urls=none",

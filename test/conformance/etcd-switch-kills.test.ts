@@ -1,6 +1,6 @@
 /** A kill at any step from etcd's directory to Quorate's, or back, loses nothing, and lets at most one of the two serve. */
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -27,11 +27,13 @@ describe("an adoption", () => {
     await original.member.stop("SIGKILL");
     await using site = await Site.open({ hasWalDir: true });
     const served: boolean[] = [];
+    const looksEmptyAfter: string[] = [];
     for (let step = 1, isDone = false; !isDone; step++) {
       await site.copy(original);
       assert.equal(await site.tryStart(interrupted(site, step)), false, site.log);
       const where = /SIGKILL after .*/.exec(site.log)?.[0] ?? assert.fail(site.log);
       isDone = /rmSync .*ADOPTING/.test(where);
+      if (!existsSync(site.database)) looksEmptyAfter.push(where);
       let expected = before;
       served.push(await site.tryStart("etcd"));
       if (site.member.running) {
@@ -44,7 +46,9 @@ describe("an adoption", () => {
       assert.deepEqual(await contentOf(site.member), expected, where);
       await site.member.stop("SIGKILL");
       assert.ok(existsSync(join(site.member.dataDir, "member/kept-etcd.1/db")), where);
+      assert.ok(statSync(site.database).isDirectory(), where);
     }
+    assert.match(looksEmptyAfter.join("\n"), /^SIGKILL after renameSync \S+\/snap$/);
     assert.match(served.map(Number).join(""), /^1{5,}0{5,}$/);
   });
 
@@ -79,13 +83,15 @@ describe("a revert", () => {
     await original.member.stop("SIGKILL");
     await using site = await Site.open();
     let served = "";
+    const looksEmptyAfter: string[] = [];
     for (let step = 1, isDone = false; !isDone; step++) {
       await site.copy(original);
       const { stderr } = await run([...interrupted(site, step), "revert", ...site.directories]);
       const where = /SIGKILL after .*/.exec(stderr)?.[0] ?? assert.fail(stderr);
       isDone = /rmSync .*REVERTING/.test(where);
       const has = (path: string): boolean => existsSync(join(site.member.dataDir, "member", path));
-      if (has("snap/db") && has("wal/reverting"))
+      if (!has("snap/db")) looksEmptyAfter.push(where);
+      else if (statSync(site.database).isFile() && has("wal/reverting"))
         assert.ok(
           has(`wal/${ETCD_BLOCKER}`),
           `etcd's files are incomplete, but it may start: ${where}`,
@@ -105,6 +111,7 @@ describe("a revert", () => {
       assert.deepEqual(await contentOf(site.member), expected, where);
       await site.member.stop("SIGKILL");
     }
+    assert.match(looksEmptyAfter.join("\n"), /^SIGKILL after rmSync \S+\/snap$/);
     assert.match(served, /^(?:q ){3,} {5,}(?:e )+$/);
   });
 });

@@ -34,6 +34,7 @@ async function remove(via: Member, id: string): Promise<number> {
 async function awaitEnd(member: Member): Promise<void> {
   await until(`${member.name} has ended`, 30_000, () => !member.running);
   assert.match(member.logTail(), ENDED);
+  assert.match(member.logTail(), /start script.*'-f member\/snap\/db'.*\n$/);
   assert.doesNotMatch(member.logTail(), /"level":"(error|fatal)"/);
 }
 

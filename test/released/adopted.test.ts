@@ -61,7 +61,7 @@ for (const release of releasesSince("c00d1e95"))
           );
       });
       assert.deepEqual(authors, ["unknown", ...AUTHORS]);
-      assert.ok(statSync(inMember("snap")).isFile());
+      assert.ok(statSync(inMember("snap/db")).isDirectory());
       assert.ok(existsSync(inMember("kept-etcd.1/db")));
     });
 
@@ -72,7 +72,7 @@ for (const release of releasesSince("c00d1e95"))
 
     it("can be reverted, and adopted again", async () => {
       await quorate("revert", `--data-dir=${join(folder, place.name)}`);
-      assert.ok(existsSync(inMember("snap/db")));
+      assert.ok(statSync(inMember("snap/db")).isFile());
       await assertServes();
       for (const kept of ["kept-etcd.1", "kept-etcd.2"]) assert.ok(existsSync(inMember(kept)));
     });

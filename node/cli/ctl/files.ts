@@ -2,9 +2,9 @@
  * Implements the commands of etcdutl that work on files. Up to etcd 3.5, etcdctl had some of these commands too, and scripts
  * still call them through etcdctl.
  */
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import * as flag from "../../../src/process/flag.ts";
+import { hasEtcdDatabase } from "../../storage/placeholder.ts";
 import { printResult, type Result } from "../offline/output.ts";
 import { RESTORE_FLAGS } from "../offline/restore-flags.ts";
 import { type Context, command } from "./context.ts";
@@ -90,7 +90,7 @@ export async function defragDirectory(
 ): Promise<void> {
   // systemd units and init containers run this command before each start. That includes the start at which Quorate takes over
   // etcd's directory, so etcd's files must not cause an error.
-  if (existsSync(join(dataDir, "member/snap/db"))) {
+  if (hasEtcdDatabase(join(dataDir, "member/snap"))) {
     ctl.warn(
       `${dataDir} holds etcd's files, which stay as they are: a member of Quorate copies only the data from them.`,
     );

@@ -1,13 +1,20 @@
 /** Creates a member's data directory for `quorate snapshot restore`, from a snapshot or from the data of another member. */
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/ports.ts";
 import type { Bootstrap } from "../../boot/bootstrap.ts";
 import type { Config } from "../../config/config.ts";
 import { asOwner } from "../../storage/as-owner.ts";
-import { DataDir, type Identity, type StoreFormat } from "../../storage/data-dir.ts";
+import {
+  DataDir,
+  entriesOf,
+  type Identity,
+  mayBeData,
+  type StoreFormat,
+} from "../../storage/data-dir.ts";
 import { markOriginal } from "../../storage/origin.ts";
+import { writePlaceholder } from "../../storage/placeholder.ts";
 import {
   beginRestore,
   endRestore,
@@ -90,6 +97,7 @@ async function build(
         failed,
       ]);
       markOriginal(dataDir.storePath(), bootstrap.identity);
+      writePlaceholder(dataDir.snapPath);
       endRestore(dataDir);
       return { revision, identity: bootstrap.identity };
     } finally {
@@ -102,11 +110,10 @@ async function build(
 }
 
 function assertEmpty(flag: string, path: string): void {
-  if (!existsSync(path)) return;
-  const [first] = readdirSync(path).filter((name) => name !== "lost+found");
+  const first = entriesOf(path).find(mayBeData);
   if (first === undefined) return;
   throw new QuorateError(
     "configuration",
-    `--${flag}=${path} is not empty, it contains ${join(path, first)}: choose another directory`,
+    `--${flag}=${path} is not empty, it contains ${join(path, first.name)}: choose another directory`,
   );
 }

@@ -12,6 +12,7 @@ import type { RestoreTarget } from "../../../src/archive/restore-point.ts";
 import { parseTime } from "../../../src/base/time-text.ts";
 import type * as flag from "../../../src/process/flag.ts";
 import type { Config } from "../../config/config.ts";
+import { refusePlaceholder } from "../../storage/placeholder.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { usageError } from "./command.ts";
 import type { MemberSource } from "./build-member.ts";
@@ -41,6 +42,7 @@ export async function openRestoreSource(
   const folder = flags.log;
   if (folder === null && target.kind !== "end")
     throw usageError("--to-time and --to-revision need --log, the folder with the archived log");
+  refusePlaceholder(path);
   const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
   const follow = parseFollowSource(flags);
   const isGiven = (name: keyof SourceFlags): boolean => (flags[name] ?? null) !== null;

@@ -9,6 +9,7 @@ import type { CommandIo } from "../base/command-io.ts";
 import { readAt, sourceOf } from "../../etcd-database/file-bytes.ts";
 import { EtcdFile } from "../../etcd-database/import.ts";
 import { HashedSource } from "./hashed-source.ts";
+import { refusePlaceholder } from "../../storage/placeholder.ts";
 import { Progress } from "./output.ts";
 
 const DIGEST_BYTES = 32;
@@ -122,17 +123,13 @@ async function openFile(path: string): Promise<FileHandle> {
       `${path} is a pipe, but reading a snapshot requires random access: save it to a file first`,
     );
   }
+  refusePlaceholder(path);
   try {
     return await open(path === "-" ? "/dev/stdin" : path, "r");
   } catch (error) {
     const code = codeOf(error) ?? "";
     const reason = code === "ENOENT" ? "does not exist" : `cannot be read (${code})`;
-    const isMissingEtcdDatabase =
-      path.endsWith("member/snap/db") && ["ENOENT", "ENOTDIR"].includes(code);
-    const hint = isMissingEtcdDatabase
-      ? ": Quorate has no such file, but 'snapshot restore' also takes the data directory itself"
-      : "";
-    throw new QuorateError("configuration", `${path} ${reason}${hint}`, error);
+    throw new QuorateError("configuration", `${path} ${reason}`, error);
   }
 }
 

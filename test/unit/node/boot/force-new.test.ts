@@ -273,6 +273,7 @@ describe("forcing a new cluster", () => {
       "PEERS",
       "RUNS",
       "STORE",
+      "snap",
       "store.1",
       "wal",
     ]);
@@ -285,6 +286,7 @@ describe("forcing a new cluster", () => {
     await close(await files.open(TICKET));
     rmSync(files.dir.member, { recursive: true });
     cpSync(join(files.root, "member.before-force-1"), files.dir.member, { recursive: true });
+    assert.ok(existsSync(join(files.dir.snapPath, "db")), "a start script finds the data");
     assert.deepEqual(await look(files), before);
   });
 
