@@ -113,16 +113,8 @@ class FetchTarget implements SnapshotTarget {
   }
 
   async open(): Promise<{ readonly backend: Backend; readonly path: string }> {
-    const { dataDir } = this.#parts;
-    const path = dataDir.createIncomingStore();
-    // In store format 2, large values are kept separately, in value files.
-    return {
-      path,
-      backend: await openStore(path, {
-        usesValueFiles: dataDir.readStoreFormat() === 2,
-        isDraft: true,
-      }),
-    };
+    const path = this.#parts.dataDir.createIncomingStore();
+    return { path, backend: await openStore(path, { isDraft: true }) };
   }
 
   async complete(_header: SnapshotHeader, path: string, backend: Backend): Promise<void> {

@@ -20,13 +20,7 @@ export const MEMBER_FLAGS = {
   "initial-advertise-peer-urls": flag.text(null, "peer URLs of this member", {
     placeholder: "URLS",
   }),
-  "store-format": flag.text(
-    null,
-    "1 restores a snapshot file for a release that cannot read format 2",
-    {
-      placeholder: "FORMAT",
-    },
-  ),
+  "store-format": flag.text(null, "accepted without effect", { placeholder: "FORMAT" }),
 };
 
 /** These flags say which data to read, and how to check it. The command that extracts keys from a snapshot has them too. */

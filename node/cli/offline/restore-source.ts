@@ -22,10 +22,9 @@ import { LogSource } from "./log-source.ts";
 import { isStore, StoreSource } from "./store-source.ts";
 import type { SOURCE_FLAGS } from "./restore-flags.ts";
 
-/** The flags that select the source. Only `snapshot restore` has the optional ones. */
+/** The flags that select the source. Only `snapshot restore` has the optional one. */
 type SourceFlags = flag.FlagValues<typeof SOURCE_FLAGS> & {
   readonly follow?: string | null;
-  readonly "store-format"?: string | null;
 };
 
 /**
@@ -46,7 +45,7 @@ export async function openRestoreSource(
   const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
   const follow = parseFollowSource(flags);
   const isGiven = (name: keyof SourceFlags): boolean => (flags[name] ?? null) !== null;
-  const flagForFile = (["log", "follow", "store-format"] as const).find(isGiven);
+  const flagForFile = (["log", "follow"] as const).find(isGiven);
   if (isDirectory && flagForFile !== undefined)
     throw usageError(`--${flagForFile} needs a snapshot file, but ${path} is a directory`);
   if (follow !== null && folder !== null)

@@ -215,15 +215,6 @@ describe("quorate snapshot restore", () => {
     }
   });
 
-  it("rejects --store-format for a directory, whose store it only copies", async () => {
-    using at = place(withDigest(database));
-    await restore(at);
-    const again = { file: at.dataDir, dataDir: join(at.dataDir, "..", "again") };
-    const { code, stderr } = await restore(again, "--store-format=1");
-    assert.match(stderr, /--store-format needs a snapshot file/);
-    assert.deepEqual([code, existsSync(again.dataDir)], [2, false]);
-  });
-
   it("accepts the database file of an etcd data directory up to 3.7, but no newer one", async () => {
     for (const version of ["", "3.6.0", "3.7.0"]) {
       using at = place(await databaseOf(example, version));
