@@ -83,6 +83,8 @@ export class Call
   #receiver: StreamReceiver | null = null;
   /** For a unary call: the complete request, kept until the client has closed its half of the stream, and the call may begin. */
   #keptRequest: Buffer | null = null;
+  /** A request stays compressed until its call begins, because flow control limits only the compressed bytes. */
+  #isKeptCompressed = false;
   /** Always false for a streaming call. */
   #wasHandlerCalled = false;
   #isAbandoned = false;
@@ -298,7 +300,7 @@ export class Call
       this.#reader === null &&
       this.#isPlainMessage(bytes, from, end)
     ) {
-      this.#deliver(bytes.subarray(from + MESSAGE_PREFIX_BYTES, end));
+      this.#deliver(bytes.subarray(from + MESSAGE_PREFIX_BYTES, end), /* isCompressed */ false);
       return;
     }
     this.#reader ??= new MessageReader(this.#host.engine.limits.messageBytesMax);
@@ -362,7 +364,7 @@ export class Call
     if (request === null) return;
     this.#keptRequest = null;
     this.#host.hold(this.#stream, -UNBEGUN_CALL_BYTES - request.length);
-    this.#runHandler(request);
+    this.#runHandler(request, this.#isKeptCompressed);
   }
 
   onCutOff(failure: Failure): void {
@@ -395,21 +397,24 @@ export class Call
 
   /** Handles one complete message. Returns whether the call is still open, and so wants further messages. */
   onMessage(compressed: boolean, body: Buffer): boolean {
-    if (!compressed) this.#deliver(body);
-    else if (this.#head.encoding !== Encoding.gzip) {
+    if (compressed && this.#head.encoding !== Encoding.gzip)
       this.#finish(Status.internal, "grpc: compressed flag set with identity or empty encoding");
-    } else {
-      const max = this.#host.engine.limits.messageBytesMax;
-      const inflated = inflateGzip(body, max);
-      if (inflated.kind === "message") this.#deliver(inflated.bytes);
-      else if (inflated.kind === "tooLarge") {
-        this.#finish(
-          Status.resourceExhausted,
-          `grpc: received message after decompression larger than max ${max}`,
-        );
-      } else this.#finish(Status.internal, "grpc: failed to decompress the received message");
-    }
+    else this.#deliver(body, compressed);
     return !this.ended;
+  }
+
+  /** Returns null if that fails, which ends the call. */
+  #inflate(body: Buffer): Buffer | null {
+    const max = this.#host.engine.limits.messageBytesMax;
+    const inflated = inflateGzip(body, max);
+    if (inflated.kind === "message") return inflated.bytes;
+    if (inflated.kind === "tooLarge") {
+      this.#finish(
+        Status.resourceExhausted,
+        `grpc: received message after decompression larger than max ${max}`,
+      );
+    } else this.#finish(Status.internal, "grpc: failed to decompress the received message");
+    return null;
   }
 
   onOversize(length: number): void {
@@ -433,8 +438,10 @@ export class Call
    * Passes a message to the service. A unary request is first kept until the client closes its half of the stream, so that a
    * second message is noticed before the handler runs.
    */
-  #deliver(message: Buffer): void {
+  #deliver(body: Buffer, isCompressed: boolean): void {
     if (this.#method.kind !== "unary") {
+      const message = isCompressed ? this.#inflate(body) : body;
+      if (message === null) return;
       if (this.messages !== null) this.messages.received++;
       try {
         this.#receiver?.onMessage(message);
@@ -446,9 +453,10 @@ export class Call
     } else if (this.#keptRequest !== null) {
       this.#finish(Status.internal, "grpc: more than one message in a unary request");
     } else if (this.#stream.remoteEnded && this.#stream.lane?.mayBegin(this.#stream) !== false) {
-      this.#runHandler(message);
-    } else if (this.onMessageMemoryChange(UNBEGUN_CALL_BYTES + message.length)) {
-      this.#keptRequest = Buffer.from(message);
+      this.#runHandler(body, isCompressed);
+    } else if (this.onMessageMemoryChange(UNBEGUN_CALL_BYTES + body.length)) {
+      this.#keptRequest = Buffer.from(body);
+      this.#isKeptCompressed = isCompressed;
     }
   }
 
@@ -463,8 +471,9 @@ export class Call
     else this.#host.engine.intake.limits.reject(this);
   }
 
-  #runHandler(message: Buffer): void {
-    if (this.#method.kind !== "unary") return;
+  #runHandler(body: Buffer, isCompressed: boolean): void {
+    const message = isCompressed ? this.#inflate(body) : body;
+    if (message === null || this.#method.kind !== "unary") return;
     this.#wasHandlerCalled = true;
     this.countKept(CALL_BYTES + message.length);
     try {

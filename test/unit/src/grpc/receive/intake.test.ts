@@ -1,6 +1,7 @@
 /** More requests than fit into memory: their clients wait, small requests pass, and no client blocks the others. */
 import assert from "node:assert/strict";
 import { afterEach, describe, it, mock } from "node:test";
+import { gzipSync } from "node:zlib";
 import { MemoryAccount } from "../../../../../src/base/memory-account.ts";
 import { FrameType, readUint32 } from "../../../../../src/grpc/frame.ts";
 import { SMALL_WINDOW_BYTES, STREAM_WINDOW_BYTES } from "../../../../../src/grpc/limits.ts";
@@ -260,6 +261,36 @@ describe("a connection with more small calls than fit into memory", () => {
     open(light, 1, "Echo");
     send(light, 1, message(Buffer.alloc(30_000)), true);
     assert.equal((await light.trailers(1)).get("grpc-status"), "0");
+  });
+});
+
+describe("compressed requests that wait", () => {
+  const compressed = (id: number, body: Buffer): Buffer =>
+    Buffer.concat([
+      frame(FrameType.headers, 4, id, requestBlock("/t.T/Hold", [["grpc-encoding", "gzip"]])),
+      frame(FrameType.data, 1, id, message(body, 1)),
+    ]);
+
+  it("take only the memory that flow control has seen, and all begin", async () => {
+    await start();
+    const client = await join();
+    const [ids, body] = [idsFrom(1, 100), gzipSync(Buffer.alloc(1_000_000))];
+    client.write(...ids.map((id) => compressed(id, body)));
+    await sync(client);
+    assert.ok(requests.bytes < 300_000, `${requests.bytes} bytes wait`);
+    assert.equal(echo.held.length, 1, "a running call counts with its inflated size");
+    await answer(client, ids.length);
+  });
+
+  it("fail in their turn if they are too large or damaged", async () => {
+    await start();
+    const client = await join();
+    const [usual, bomb] = [1_000_000, 10_000_000].map((bytes) => gzipSync(Buffer.alloc(bytes)));
+    client.write(...[usual, bomb, SMALL, usual].map((body, at) => compressed(1 + 2 * at, body)));
+    await answer(client, 2);
+    const statuses = [];
+    for (const id of idsFrom(1, 4)) statuses.push((await client.trailers(id)).get("grpc-status"));
+    assert.deepEqual(statuses, ["0", "8", "13", "0"]);
   });
 });
 
