@@ -48,9 +48,9 @@ export const CALL_BYTES = 3_072;
 export const UNBEGUN_CALL_BYTES = 768;
 /** The calls of each lane (`lane.ts`) may have this much outside their account, so that a light client never waits. */
 export const ASSURED_CALLS_BYTES = 32_768;
-/** Maximum open streams of one connection. More are rejected with REFUSED_STREAM, which clients retry. */
+/** Maximum open streams of one connection. It is announced, so clients wait. More are rejected with REFUSED_STREAM. */
 const CONNECTION_STREAMS_MAX = 65_536;
-/** Like `CONNECTION_STREAMS_MAX`, for all connections together. */
+/** Maximum open streams of all connections together. More are rejected with REFUSED_STREAM, which clients retry. */
 export const SERVER_STREAMS_MAX = 262_144;
 
 export function streamsMaxOf({ concurrentStreamsMax }: Limits): number {

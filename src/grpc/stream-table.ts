@@ -91,6 +91,8 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   readonly #decoder: HpackDecoder;
   readonly #streams: NumberMap<Stream> = new NumberMap();
   readonly #closedStreams: ClosedStreams = new ClosedStreams();
+  /** The newest stream that got REFUSED_STREAM. A burst can have more of them than `#closedStreams` remembers. */
+  #lastRefusedId = 0;
   /** The head that the next request may share. Null before the first request, and if the last head was too large to keep. */
   #lastHead: RequestHead | null = null;
   #heldBytes = 0;
@@ -441,6 +443,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     if (streamId > this.acceptedStreamIdMax) return;
     if (streamId === 0 || streamId > this.lastStreamId)
       throw new ConnectionError(ErrorCode.protocolError, "DATA on a stream that is not open");
+    if (streamId <= this.#lastRefusedId) return;
     if (this.#closedStreams.find(streamId) === Closing.resetByUs) return;
     this.rejectStream(streamId, ErrorCode.streamClosed);
   }
@@ -468,7 +471,9 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
 
   /** Sends RST_STREAM for a stream that is not in the table. */
   rejectStream(streamId: number, code: ErrorCode): void {
-    this.#abuse.note(Abuse.streamError, this.engine.clock.now());
+    // A client cannot foresee that the server is full, so that is no abuse.
+    if (code === ErrorCode.refusedStream) this.#lastRefusedId = streamId;
+    else this.#abuse.note(Abuse.streamError, this.engine.clock.now());
     writeReset(this.#writer.output, streamId, code);
     this.#closedStreams.add(streamId, /* resetByUs */ true);
     this.#writer.scheduleFlush();

@@ -1,5 +1,5 @@
 /** Writes the HTTP/2 frames that carry neither headers nor data into the output of a connection. See RFC 9113, section 6. */
-import { CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES } from "../limits.ts";
+import { CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES, streamsMaxOf } from "../limits.ts";
 import {
   DEFAULT_WINDOW_BYTES,
   type ErrorCode,
@@ -13,7 +13,6 @@ import {
 import type { OutputBuffer } from "./output.ts";
 import type { Limits } from "../service.ts";
 
-const UNLIMITED = 0xffff_ffff;
 /** A setting has a two-byte id, whose first byte is 0 for all settings used here, and a four-byte value. */
 const SETTING_BYTES = 6;
 
@@ -22,11 +21,8 @@ export function writeGreeting(output: OutputBuffer, limits: Limits): void {
   const settings: (readonly [number, number])[] = [
     [Setting.initialWindowSize, STREAM_WINDOW_BYTES],
     [Setting.maxHeaderListSize, limits.headerListBytesMax],
+    [Setting.maxConcurrentStreams, streamsMaxOf(limits)],
   ];
-  // Without this setting there is no limit. etcd omits it too.
-  if (limits.concurrentStreamsMax < UNLIMITED) {
-    settings.push([Setting.maxConcurrentStreams, limits.concurrentStreamsMax]);
-  }
   const length = settings.length * SETTING_BYTES;
   let at = output.reserve(FRAME_HEADER_BYTES + length);
   writeFrameHeader(output.bytes, at, length, FrameType.settings, 0, 0);

@@ -165,6 +165,27 @@ describe("bounds", () => {
     assert.equal(await raw.resetCode(5), 7);
   });
 
+  it("the limit on streams is advertised by default too", async () => {
+    const { raw } = await open();
+    const ours = await raw.next(FrameType.settings, 0);
+    assert.ok(ours.payload.includes(Buffer.concat([Buffer.of(0, 3), uint32(65_536)])));
+  });
+
+  it("rejected streams and their data do not end the connection, however many they are", async () => {
+    const { raw, server } = await open({ concurrentStreamsMax: 1, abusiveFramesPerSecondMax: 50 });
+    const ids = Array.from({ length: 2_000 }, (_, at) => 3 + 2 * at);
+    raw.write(
+      unaryRequest(1, "/t.T/Hold", Buffer.from("x")),
+      ...ids.map((id) => frame(FrameType.headers, 4, id, requestBlock("/t.T/Hold"))),
+      ...ids.map((id) => frame(FrameType.data, 1, id, Buffer.alloc(5))),
+      frame(FrameType.ping, 0, 0, Buffer.alloc(8)),
+    );
+    await raw.until(() => raw.closed || raw.of(FrameType.ping, 0).length > 0, "a pong");
+    assert.deepEqual(raw.of(FrameType.goaway, 0), []);
+    server.held[0].reply(Buffer.from("x"));
+    assert.equal((await raw.trailers(1)).get("grpc-status"), "0");
+  });
+
   it("announcing large messages costs no memory, and sending halves of many fails", async () => {
     const { raw, server } = await open({ messageBytesMax: 100_000_000 });
     const prefix = Buffer.concat([Buffer.of(0), uint32(90_000_000), Buffer.from("x")]);
