@@ -355,6 +355,10 @@ export class Call
     return this.#reader?.missingBytes ?? 0;
   }
 
+  get unheldBytes(): number {
+    return this.#reader?.unheldBytes ?? 0;
+  }
+
   onOverdue(): void {
     this.end(UNFINISHED.status, UNFINISHED.text);
   }

@@ -46,7 +46,7 @@ export const EARLY_FLUSH_BYTES = 262_144;
 /** The memory of a unary call apart from the bytes of its request: while it runs, and while it waits to begin. */
 export const CALL_BYTES = 3_072;
 export const UNBEGUN_CALL_BYTES = 768;
-/** The calls of each lane (`lane.ts`) may have this much outside their account, so that a light client never waits. */
+/** Each lane (`lane.ts`) may have this much of running calls, and of admitted messages, so that a light client never waits. */
 export const ASSURED_CALLS_BYTES = 32_768;
 /** Maximum open streams of one connection. It is announced, so clients wait. More are rejected with REFUSED_STREAM. */
 const CONNECTION_STREAMS_MAX = 65_536;

@@ -39,6 +39,7 @@ import {
   valueIn,
 } from "./receive/request-head.ts";
 import { Stream, type StreamConsumer } from "./stream.ts";
+import { excessBytesOf } from "./receive/admitted-messages.ts";
 import { fitsLastLimit } from "./receive/intake.ts";
 import { ConnectionIntake } from "./receive/connection-intake.ts";
 
@@ -158,7 +159,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
 
   /** Called about once a second, for the periodic work of flow control. Ends unread streams for which other calls wait. */
   sweep(nowMs: number): void {
-    this.intake.sweep(nowMs, this.#heldBytes);
+    this.intake.sweep(nowMs, this.#heldBytes, this.openedCount);
     const { unsent, engine, intake } = this;
     const { replies, messages, isShut } = this.#writer;
     // While the client reads nothing at all, its own calls wait for the client, and not for its other calls.
@@ -194,25 +195,32 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   hold(stream: Stream, bytes: number): boolean {
     // A stream's end returns all its memory. Memory that its consumer returns afterward must not be counted twice.
     const change = Math.max(bytes, -stream.heldBytes);
-    if (!this.#countHeldBytes(change)) return false;
+    const excess =
+      stream.reservedBytes === 0
+        ? change
+        : excessBytesOf(stream, change) - excessBytesOf(stream, 0);
+    if (!this.#countHeldBytes(change, excess)) return false;
     stream.heldBytes += change;
     return true;
   }
 
   /** Like `hold`, for bytes that belong to no stream yet, such as those of an unfinished header block. */
   onHeaderMemoryChange(bytes: number): boolean {
-    return this.#countHeldBytes(bytes);
+    return this.#countHeldBytes(bytes, bytes);
   }
 
-  /** Changes the totals of the connection and of the server. Returns false, and changes neither, if one would pass its limit. */
-  #countHeldBytes(bytes: number): boolean {
+  /**
+   * Changes the totals of the connection and of the server. Returns false, and changes neither, if one would pass its limit.
+   * `excess` is the part of `bytes` for which no room is reserved.
+   */
+  #countHeldBytes(bytes: number, excess: number): boolean {
     const { requests } = this.engine.intake.limits;
     const heldBytes = this.#heldBytes + bytes;
     const isLight = heldBytes <= this.bodyBytesMax;
-    if (bytes > 0 && (heldBytes > ASSEMBLY_BYTES_MAX || !fitsLastLimit(requests, bytes, isLight)))
+    if (excess > 0 && (heldBytes > ASSEMBLY_BYTES_MAX || !fitsLastLimit(requests, excess, isLight)))
       return false;
     this.#heldBytes = heldBytes;
-    requests.add(bytes);
+    requests.add(excess);
     return true;
   }
 
@@ -417,14 +425,16 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
       this.failStream(stream, ErrorCode.protocolError);
       return;
     }
-    if (data.last) {
-      stream.remoteEnded = true;
-      this.intake.onEnded(stream);
-    }
+    if (data.last) stream.remoteEnded = true;
     if (data.end > data.from) consumer.onData(data.bytes, data.from, data.end);
     if (stream.gone) return;
-    if (data.last) consumer.onRemoteEnd();
+    if (data.last) this.#onRemoteEnded(stream);
     else this.intake.review(stream);
+  }
+
+  #onRemoteEnded(stream: Stream): void {
+    stream.consumer?.onRemoteEnd();
+    if (stream.need !== "begin") this.intake.release(stream);
   }
 
   /** Ends the client's half of the stream, after its trailers. */
@@ -434,8 +444,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
       return;
     }
     stream.remoteEnded = true;
-    this.intake.onEnded(stream);
-    stream.consumer?.onRemoteEnd();
+    this.#onRemoteEnded(stream);
   }
 
   /** Handles DATA for a stream that is not open. It is no error if the server has ignored or reset that stream. */
@@ -489,7 +498,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
 
   #forget(stream: Stream, resetByUs: boolean): void {
     if (!this.#streams.delete(stream.id)) return;
-    this.intake.onEnded(stream);
+    this.intake.release(stream);
     this.engine.counters.streams--;
     if (stream.heldBytes !== 0) this.hold(stream, -stream.heldBytes);
     if (stream.keptBytes !== 0) this.intake.countKept(stream, -stream.keptBytes);

@@ -50,7 +50,9 @@ export interface StreamConsumer {
   onQueueShrunk(): void;
   /** Bytes that the client has still to send of the current message; 0 if there is none, or the size is not known. */
   readonly missingBytes: number;
-  /** The current message has stopped arriving, and other clients wait for its memory. */
+  /** The memory that the current message needs in addition to `heldBytes`. */
+  readonly unheldBytes?: number;
+  /** The connection has gone silent within a message, and other clients wait for its memory. */
   onOverdue(): void;
   /** The call may begin, after `ConnectionIntake.awaitTurn`. */
   onTurn?(): void;
@@ -110,6 +112,8 @@ export class Stream {
   bodyBytes = 0;
   /** Memory that counts against the connection's limit for unfinished requests. */
   heldBytes = 0;
+  /** The room of an admitted message. Up to this many of `heldBytes` are counted already. */
+  reservedBytes = 0;
   /** The memory of the running call, which counts in `lane`. That is null unless a server serves the stream. */
   keptBytes = 0;
   lane: Lane<Stream> | null = null;

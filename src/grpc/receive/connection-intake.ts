@@ -11,8 +11,10 @@
  * | `SMALL_WINDOW_BYTES` | the server or the connection is short of memory | large messages |
  * | 0 | many of the connection's calls wait | all unary requests |
  *
- * In its turn, a message is "admitted": it gets enough window for all of its bytes, which count in its lane from then on. A
+ * In its turn, a message is "admitted": it gets the window for all of its bytes, and room for them in the account `requests`. A
  * streaming call always gets a small window back, whatever the initial window is.
+ *
+ * Progress is judged by the connection, because a client on a slow link serves each of its streams only now and then.
  *
  * Despite its name, `stream.receivedBytes` is a balance: the bytes received, minus those granted with WINDOW_UPDATE. `heldBytes`
  * is the memory of the connection's unfinished messages, headers, and waiting calls. `missingBytes` is the part of a stream's
@@ -20,13 +22,13 @@
  */
 import { assertDefined } from "../../base/assert.ts";
 import type { Caller } from "../../base/fair-queue.ts";
-import type { Waiter } from "../../base/memory-account.ts";
+import type { MemoryAccount, Waiter } from "../../base/memory-account.ts";
 import type { NumberMap } from "../../base/number-map.ts";
 import { ConnectionShare } from "../connection-share.ts";
 import type { Engine, TurnEndListener } from "../engine.ts";
 import { ConnectionError, ErrorCode } from "../frame.ts";
 import {
-  CALL_BYTES,
+  ASSURED_CALLS_BYTES,
   CONNECTION_WINDOW_BYTES,
   SMALL_WINDOW_BYTES,
   STREAM_WINDOW_BYTES,
@@ -35,6 +37,8 @@ import type { ConnectionWriter } from "../send/connection-writer.ts";
 import { writeInitialWindow, writeWindowUpdate } from "../send/control-frames.ts";
 import type { Method } from "../service.ts";
 import type { Stream } from "../stream.ts";
+import { AdmittedMessages, roomBytesFor } from "./admitted-messages.ts";
+import { fitsLastLimit } from "./intake.ts";
 import { Lane, type Need } from "./lane.ts";
 
 /** Bytes received between two checks of the memory in use. */
@@ -50,31 +54,31 @@ const SHRINK_AT_HELD_BYTES = 8 * 1024 * 1024;
 const CLOSE_AT_WAITING = 256;
 /** Windows grow only once they would suit more connections, so that they do not change with each one that comes and goes. */
 const RAISE_LEEWAY = 1.25;
-/** An admitted message gives up its room when none of its bytes have arrived for this time. */
+/** Admitted messages give up their room when their connection has been silent for this time. */
 const STALL_MS = 1_000;
 
-/** A message that has the window for all of its bytes. */
-interface ArrivingMessage {
-  /** What it counts in its lane. */
-  reservedBytes: number;
-  /** When `bodyBytes`, the number of bytes that have arrived, last changed. */
-  progressAtMs: number;
-  bodyBytes: number;
-}
-
-export class ConnectionIntake implements Waiter, TurnEndListener {
+export class ConnectionIntake implements TurnEndListener {
   readonly caller: Caller;
   /** The connection's part of the account `calls`. */
   readonly share: ConnectionShare;
   readonly #engine: Engine;
   readonly #writer: ConnectionWriter;
   readonly #streams: Pick<NumberMap<Stream>, "values">;
-  /** The key is null for requests that are not gRPC. */
+  readonly #admitted: AdmittedMessages;
+  /** In the order of their turns. The key is null for requests that are not gRPC. */
   readonly #lanes: Map<Method | null, Lane<Stream>> = new Map();
   /** Received since the last WINDOW_UPDATE for the connection; at most CONNECTION_WINDOW_BYTES. */
   #usedConnectionWindowBytes = 0;
-  /** Received since the last check of the memory in use. */
-  #uncheckedBytes = 0;
+  /** All DATA that was received, and the amount at which the memory in use is checked next. */
+  #dataBytes = 0;
+  #checkAtBytes: number = CHECK_BYTES;
+  /** `#dataBytes` and the number of opened streams when progress was last checked. */
+  #seenDataBytes = 0;
+  #seenOpenedCount = 0;
+  /** When the client last sent a part of a request, or got a window for one. */
+  #progressAtMs = 0;
+  /** When a sweep last found that no other client needed the memory of this connection's requests. */
+  #unneededAtMs = 0;
   /** The server's SETTINGS_INITIAL_WINDOW_SIZE, which is the window with which each stream begins. */
   #initialWindowBytes: number = STREAM_WINDOW_BYTES;
   /**
@@ -82,12 +86,12 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
    * has, it may use the old window.
    */
   #unacknowledgedSettings = 1;
-  /** Whether a message has stalled, and the client has yet to show that it still runs. It gets no further room until then. */
+  /** Whether admitted messages have stalled, and the client has yet to show that it still runs. It gets no room until then. */
   #seemsPaused = false;
-  readonly #arriving: Map<Stream, ArrivingMessage> = new Map();
   #waitingCount = 0;
   #isTurnEndScheduled = false;
-  #waitsForAccount = false;
+  /** The accounts in whose queues the connection waits. */
+  #awaited: readonly MemoryAccount[] = [];
 
   constructor(
     engine: Engine,
@@ -97,6 +101,9 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
   ) {
     this.caller = caller;
     this.share = new ConnectionShare(engine.intake.limits.calls, caller);
+    this.#admitted = new AdmittedMessages(
+      new ConnectionShare(engine.intake.limits.requests, caller),
+    );
     this.#engine = engine;
     this.#writer = writer;
     this.#streams = streams;
@@ -134,7 +141,8 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
     if (this.#unacknowledgedSettings > 0) this.#unacknowledgedSettings--;
     if (this.#unacknowledgedSettings > 0 || !this.#seemsPaused) return;
     this.#seemsPaused = false;
-    this.share.account.wake();
+    this.#checkData(this.#engine.clock.now());
+    this.#scheduleTurnEnd();
   }
 
   /** Counts received DATA. The connection's window is always returned, because a renewal may be behind a large request. */
@@ -143,9 +151,9 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
     if (this.#usedConnectionWindowBytes > CONNECTION_WINDOW_BYTES) {
       throw new ConnectionError(ErrorCode.flowControlError, "more than the connection's window");
     }
-    this.#uncheckedBytes += bytes;
-    if (this.#uncheckedBytes >= CHECK_BYTES) {
-      this.#uncheckedBytes = 0;
+    this.#dataBytes += bytes;
+    if (this.#dataBytes >= this.#checkAtBytes) {
+      this.#checkAtBytes = this.#dataBytes + CHECK_BYTES;
       const { intake } = this.#engine;
       if (intake.isMemoryShort) intake.shrinkWindows();
       else if (heldBytes >= SHRINK_AT_HELD_BYTES || !this.share.hasRoom)
@@ -174,10 +182,15 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
     const missingBytes = missingBytesOf(stream);
     // A stream between two messages needs no turn, even if the smaller windows have made its own negative.
     const fitsWindow = missingBytes === 0 || missingBytes <= this.#windowBytesOf(stream);
-    if (missingBytes > 0 && fitsWindow && this.#arriving.has(stream)) return;
-    this.#endArrival(stream);
-    if (stream.isPaused) return;
     const { isUnary, mayWait } = laneOf(stream);
+    // A unary request keeps its room when it is complete, because it may have to wait for its call to begin.
+    if ((isUnary || missingBytes > 0) && this.#admitted.covers(stream, missingBytes)) {
+      if (missingBytes === 0) this.#maybeReturnStreamWindow(stream);
+      else if (!fitsWindow) this.#widenStream(stream, wantedBytesOf(stream));
+      return;
+    }
+    this.#endAdmission(stream);
+    if (stream.isPaused) return;
     const isSmall = !isUnary && missingBytes <= SMALL_WINDOW_BYTES;
     if (this.#hasFullWindows() || fitsWindow || isSmall) {
       this.#setNeed(stream, null);
@@ -196,10 +209,14 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
     if (this.#windowBytesOf(stream) <= usualBytes / 2) this.#widenStream(stream, usualBytes);
   }
 
-  /** Called when the client sends no more on this stream, and again when the stream has closed. */
-  onEnded(stream: Stream): void {
-    this.#endArrival(stream);
+  /** Called when the stream's request has been passed on, and again when the stream has closed. */
+  release(stream: Stream): void {
     this.#setNeed(stream, null);
+    this.#endAdmission(stream);
+  }
+
+  #endAdmission(stream: Stream): void {
+    if (this.#admitted.delete(stream) && this.isWaiting) this.#scheduleTurnEnd();
   }
 
   /** Makes a call wait whose request has arrived. `StreamConsumer.onTurn` begins it. */
@@ -210,10 +227,6 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
   /** Counts `bytes` more for a running call, or fewer if negative. */
   countKept(stream: Stream, bytes: number): void {
     stream.keptBytes += bytes;
-    this.#countInLane(stream, bytes);
-  }
-
-  #countInLane(stream: Stream, bytes: number): void {
     const lane = laneOf(stream);
     lane.add(bytes);
     if (bytes < 0 && lane.isWaiting) this.#scheduleTurnEnd();
@@ -234,65 +247,91 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
 
   onTurnEnd(): void {
     this.#isTurnEndScheduled = false;
-    this.#serveLanes(/* hasTurn */ this.share.account.waitingCount === 0);
+    this.#serveLanes(/* turnIn */ null);
   }
 
-  hasRoom(): boolean {
-    return this.#waitingCount === 0 || (this.share.hasRoom && !this.#seemsPaused);
-  }
-
-  resume(): void {
-    this.#waitsForAccount = false;
-    this.#engine.clock.expire();
-    this.#serveLanes(/* hasTurn */ true);
-  }
-
-  /** Serves one stream of each lane, until none can be served. Without the turn in the account, only assured bytes are used. */
-  #serveLanes(hasTurn: boolean): void {
+  /** Serves the lanes in rotation, until none can be served. `turnIn` is the account in which the connection has its turn. */
+  #serveLanes(turnIn: MemoryAccount | null): void {
+    const { calls, requests } = this.#engine.intake.limits;
+    const hasCallsTurn = calls === turnIn || calls.waitingCount === 0;
+    const hasRequestsTurn = requests === turnIn || requests.waitingCount === 0;
     for (let hasServed = true; hasServed;) {
       hasServed = false;
-      for (const lane of this.#lanes.values()) {
-        const stream = lane.peek();
-        if (stream === undefined) continue;
-        const hasArrived = stream.need === "begin";
-        const bytes = hasArrived ? 0 : CALL_BYTES + wantedBytesOf(stream);
-        if (!lane.isAssured(bytes) && !(hasTurn && this.hasRoom())) continue;
-        this.#setNeed(stream, null);
-        if (hasArrived) stream.consumer?.onTurn?.();
-        else this.#admit(stream, bytes);
+      for (const [method, lane] of this.#lanes) {
+        if (!this.#maybeAdmit(lane, hasRequestsTurn) && !this.#maybeBegin(lane, hasCallsTurn))
+          continue;
+        this.#lanes.delete(method);
+        this.#lanes.set(method, lane);
         hasServed = true;
       }
     }
-    if (this.#waitingCount === 0 || this.#waitsForAccount) return;
-    this.#waitsForAccount = true;
-    this.share.account.wait(this);
+    this.#maybeWaitIn(calls, (lane) =>
+      lane.nextToBegin === undefined ? null : this.share.hasRoom,
+    );
+    this.#maybeWaitIn(requests, (lane) => this.#hasRoomToAdmit(lane));
   }
 
-  #admit(stream: Stream, reservedBytes: number): void {
-    this.#widenStream(stream, wantedBytesOf(stream));
-    const progressAtMs = this.#engine.clock.now();
-    this.#arriving.set(stream, { reservedBytes, progressAtMs, bodyBytes: stream.bodyBytes });
-    this.#countInLane(stream, reservedBytes);
+  #maybeBegin(lane: Lane<Stream>, hasTurn: boolean): boolean {
+    const stream = lane.nextToBegin;
+    if (stream === undefined || !(lane.isAssured || (hasTurn && this.share.hasRoom))) return false;
+    this.release(stream);
+    stream.consumer?.onTurn?.();
+    return true;
   }
 
-  #endArrival(stream: Stream): void {
-    const message = this.#arriving.size === 0 ? undefined : this.#arriving.get(stream);
-    if (message === undefined) return;
-    this.#arriving.delete(stream);
-    this.#countInLane(stream, -message.reservedBytes);
+  #maybeAdmit(lane: Lane<Stream>, hasTurn: boolean): boolean {
+    const stream = lane.nextToAdmit;
+    if (stream === undefined || this.#seemsPaused) return false;
+    const bytes = wantedBytesOf(stream);
+    const roomBytes = roomBytesFor(stream);
+    const isAssured =
+      lane.reservedBytes + roomBytes < ASSURED_CALLS_BYTES &&
+      fitsLastLimit(this.#admitted.share.account, roomBytes, /* isLight */ true);
+    if (!isAssured && !(hasTurn && this.#hasRoomToAdmit(lane) === true)) return false;
+    this.#setNeed(stream, null);
+    this.#admitted.add(stream, bytes);
+    this.#widenStream(stream, bytes);
+    return true;
+  }
+
+  /** Returns null if the lane has no message to admit, or if that waits for this connection's own client. */
+  #hasRoomToAdmit({ nextToAdmit: stream }: Lane<Stream>): boolean | null {
+    if (stream === undefined || this.#seemsPaused || this.#admitted.isFull) return null;
+    return this.#admitted.share.hasRoomFor(roomBytesFor(stream));
+  }
+
+  /** Waits for a turn in the account if a lane needs it. `hasRoom` returns null for a lane that does not. */
+  #maybeWaitIn(account: MemoryAccount, hasRoom: (lane: Lane<Stream>) => boolean | null): void {
+    if (!this.isWaiting || this.#awaited.includes(account)) return;
+    const isUnneeded = (): boolean => this.#lanes.values().every((lane) => hasRoom(lane) === null);
+    if (isUnneeded()) return;
+    const waiter: Waiter = {
+      caller: this.caller,
+      hasRoom: () => this.#lanes.values().some((lane) => hasRoom(lane) === true) || isUnneeded(),
+      resume: () => {
+        this.#awaited = this.#awaited.filter((each) => each !== account);
+        this.#engine.clock.expire();
+        this.#serveLanes(account);
+      },
+    };
+    this.#awaited = [...this.#awaited, account];
+    account.wait(waiter);
   }
 
   /**
    * Called about once a second. Tells a slow client that its bytes arrive, checks unfinished messages, and adjusts the windows.
    */
-  sweep(nowMs: number, heldBytes: number): void {
+  sweep(nowMs: number, heldBytes: number, openedCount: number): void {
     // On a slow link, a client's checks that the server is alive wait behind the client's own large message. The WINDOW_UPDATE
     // tells the client that its bytes still arrive.
     if (heldBytes > 0 && this.#usedConnectionWindowBytes >= PROGRESS_BYTES)
       this.#returnConnectionWindow();
     const { intake } = this.#engine;
-    if (heldBytes > 0 && intake.limits.requests.isNeeded) this.#trackUnfinished(nowMs);
-    this.#checkArriving(nowMs);
+    if (openedCount > this.#seenOpenedCount) this.#progressAtMs = nowMs;
+    this.#seenOpenedCount = openedCount;
+    this.#checkData(nowMs);
+    if (heldBytes === 0 || !intake.limits.requests.isNeeded) this.#unneededAtMs = nowMs;
+    this.#checkSilence(nowMs);
     if (this.#hasFullWindows() || this.#waitingCount > 0 || this.#unacknowledgedSettings > 0)
       return;
     const isMemoryShort =
@@ -301,45 +340,36 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
     if (bytes > this.#initialWindowBytes) this.#setInitialWindow(bytes);
   }
 
-  /** Adds the unfinished messages that have needed no admission to `#arriving`. */
-  #trackUnfinished(nowMs: number): void {
-    for (const stream of this.#streams.values()) {
-      const { remoteEnded, need, isPaused, heldBytes, bodyBytes } = stream;
-      if (remoteEnded || need !== null || isPaused || heldBytes === 0) continue;
-      const isUnfinished = laneOf(stream).isUnary || missingBytesOf(stream) > 0;
-      if (isUnfinished && !this.#arriving.has(stream))
-        this.#arriving.set(stream, { reservedBytes: 0, progressAtMs: nowMs, bodyBytes });
-    }
+  #checkData(nowMs: number): void {
+    if (this.#dataBytes === this.#seenDataBytes) return;
+    this.#seenDataBytes = this.#dataBytes;
+    this.#progressAtMs = nowMs;
+    this.#admitted.restore();
   }
 
   /**
-   * Keeps unfinished messages from blocking others. One that has stalled gives up its room. After `keepaliveTimeoutMs`, its call
-   * also fails, but only if what has arrived of such messages slows other clients down.
+   * Keeps a silent connection from blocking others. Its unfinished messages soon give up their room. Their calls fail only once
+   * what has arrived of them has slowed other clients down for `keepaliveTimeoutMs`.
    */
-  #checkArriving(nowMs: number): void {
-    const { intake, limits } = this.#engine;
-    for (const [stream, message] of this.#arriving) {
-      if (stream.bodyBytes !== message.bodyBytes) {
-        message.bodyBytes = stream.bodyBytes;
-        message.progressAtMs = nowMs;
-      }
-      const stalledMs = nowMs - message.progressAtMs;
-      if (stalledMs >= limits.keepaliveTimeoutMs && intake.limits.requests.isNeeded)
-        stream.consumer?.onOverdue();
-      else if (stalledMs >= STALL_MS && message.reservedBytes > 0) {
-        this.#countInLane(stream, -message.reservedBytes);
-        message.reservedBytes = 0;
-        // A paused client would later send all admitted messages at once. One that runs acknowledges these SETTINGS.
-        if (!this.#seemsPaused) this.#setInitialWindow(this.#initialWindowBytes);
-        this.#seemsPaused = true;
-      }
+  #checkSilence(nowMs: number): void {
+    if (nowMs - this.#progressAtMs >= STALL_MS && this.#admitted.suspend()) {
+      // A paused client would later send all admitted messages at once. One that runs acknowledges these SETTINGS.
+      if (!this.#seemsPaused) this.#setInitialWindow(this.#initialWindowBytes);
+      this.#seemsPaused = true;
+    }
+    const neededMs = nowMs - Math.max(this.#progressAtMs, this.#unneededAtMs);
+    if (neededMs < this.#engine.limits.keepaliveTimeoutMs) return;
+    for (const stream of this.#streams.values()) {
+      const awaitsServer = stream.isPaused || (stream.need !== null && !this.#seemsPaused);
+      if (stream.remoteEnded || awaitsServer || stream.heldBytes === 0) continue;
+      if (laneOf(stream).isUnary || missingBytesOf(stream) > 0) stream.consumer?.onOverdue();
     }
   }
 
   /** Called before the streams are closed. */
   close(): void {
     this.#engine.intake.close(this);
-    this.share.account.wake();
+    for (const account of this.#awaited) account.wake();
   }
 
   /** Lowers the initial window, and checks for each open stream whether its message still fits. */
@@ -363,6 +393,7 @@ export class ConnectionIntake implements Waiter, TurnEndListener {
     if (bytes <= 0) return;
     writeWindowUpdate(this.#writer.output, stream.id, bytes);
     stream.receivedBytes -= bytes;
+    this.#progressAtMs = this.#engine.clock.now();
     this.#writer.scheduleFlush();
   }
 }

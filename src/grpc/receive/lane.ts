@@ -13,6 +13,7 @@ export type Need = "begin" | "window";
 /** What a lane needs of a stream. `Stream` documents the fields. */
 export interface LaneStream<Stream> {
   readonly id: number;
+  readonly reservedBytes: number;
   need: Need | null;
   place: HeapEntry<Stream> | null;
 }
@@ -21,10 +22,15 @@ export class Lane<Stream extends LaneStream<Stream>> {
   readonly isUnary: boolean;
   /** False if the lane's calls await other clients, or their service limits them. They then never wait here. */
   readonly mayWait: boolean;
+  /** The room of the admitted messages in the account `requests`. */
+  reservedBytes = 0;
   readonly #share: ConnectionShare;
-  /** The memory of the running calls and the admitted messages. `#share` counts the part above `ASSURED_CALLS_BYTES`. */
+  /** The memory of the running calls. `#share` counts the part above `ASSURED_CALLS_BYTES`. */
   #bytes = 0;
-  readonly #waiting: Heap<Stream> = new Heap();
+  /** Null while no stream waits. */
+  #waiting: Record<Need, Heap<Stream>> | null = null;
+  /** How many of the calls that wait to begin have an admitted message. */
+  #admittedCount = 0;
   /** The messages of streaming calls that have had to wait. Each gets a new place, or else the oldest stream would always win. */
   #messageCount = 0;
 
@@ -35,19 +41,38 @@ export class Lane<Stream extends LaneStream<Stream>> {
   }
 
   get isWaiting(): boolean {
-    return this.#waiting.size > 0;
+    return this.#waiting !== null;
+  }
+
+  /** Whether the lane may begin a call, however full the account is. */
+  get isAssured(): boolean {
+    return this.#bytes < ASSURED_CALLS_BYTES;
+  }
+
+  /** The first waiting stream, if it needs a window. */
+  get nextToAdmit(): Stream | undefined {
+    const first = this.#waiting?.window.peek();
+    return first !== undefined && first.at < this.#firstPlace("begin") ? first.item : undefined;
+  }
+
+  /**
+   * The first call that waits to begin, if it is its turn. It passes an earlier message only if calls that wait to begin have
+   * room in `requests`, because that message may need their room.
+   */
+  get nextToBegin(): Stream | undefined {
+    if (this.#admittedCount === 0 && this.nextToAdmit !== undefined) return undefined;
+    return this.#waiting?.begin.peek()?.item;
   }
 
   /** Whether a call whose request has arrived may begin without waiting. */
-  mayBegin(stream: Stream): boolean {
-    const first = this.#waiting.peek();
-    if (first !== undefined && first.at < stream.id) return false;
-    return this.isAssured(0) || this.#share.hasRoom;
+  mayBegin({ id }: Stream): boolean {
+    if (this.isWaiting && Math.min(this.#firstPlace("begin"), this.#firstPlace("window")) < id)
+      return false;
+    return this.isAssured || this.#share.hasRoom;
   }
 
-  /** Whether the lane may have `bytes` more, however full the account is. */
-  isAssured(bytes: number): boolean {
-    return this.#bytes + bytes < ASSURED_CALLS_BYTES;
+  #firstPlace(need: Need): number {
+    return this.#waiting?.[need].peek()?.at ?? Infinity;
   }
 
   /** Counts `bytes` more, or fewer if negative. */
@@ -57,15 +82,15 @@ export class Lane<Stream extends LaneStream<Stream>> {
     this.#share.add(Math.max(ASSURED_CALLS_BYTES, this.#bytes) - countedBefore);
   }
 
-  /** Returns the stream whose turn it is. */
-  peek(): Stream | undefined {
-    return this.#waiting.peek()?.item;
-  }
-
+  /** The stream's `reservedBytes` must not change while it waits to begin. */
   setNeed(stream: Stream, need: Need | null): void {
+    const waiting = (this.#waiting ??= { begin: new Heap(), window: new Heap() });
     const place = (stream.place ??= heapEntry(stream));
+    if (stream.need !== null) waiting[stream.need].remove(place);
+    if (need !== null) waiting[need].set(place, this.isUnary ? stream.id : ++this.#messageCount);
+    if (stream.reservedBytes > 0)
+      this.#admittedCount += Number(need === "begin") - Number(stream.need === "begin");
     stream.need = need;
-    if (need === null) this.#waiting.remove(place);
-    else this.#waiting.set(place, this.isUnary ? stream.id : ++this.#messageCount);
+    if (waiting.begin.size + waiting.window.size === 0) this.#waiting = null;
   }
 }

@@ -3,8 +3,8 @@
  * and a length (4 bytes, big-endian), followed by the body.
  *
  * A message within one frame is passed on without a copy. A message that is split over frames is gathered in a buffer. That is
- * a free buffer of the pool if one fits the whole message. Otherwise the buffer grows with the bytes that have arrived, so that
- * a client cannot cause a large allocation just by claiming a large length.
+ * a free buffer of the pool if one fits the whole message, and more than its beginning has arrived. Otherwise the buffer grows
+ * with the bytes that have arrived, so that a client cannot cause a large allocation just by claiming a large length.
  */
 import { giveBuffer, takeBuffer, takeFreeBuffer } from "../../base/buffer-pool.ts";
 import { MESSAGE_PREFIX_BYTES, readUint32 } from "../frame.ts";
@@ -29,6 +29,8 @@ export class MessageReader {
   /** The first `#gathered` bytes of a message that is split over frames; null if there is none. */
   #buffer: Buffer | null = null;
   #gathered = 0;
+  /** The part of the buffer that the message can use, which is what the sink counts. The pool rounds sizes up. */
+  #heldBytes = 0;
   #stopped = false;
 
   constructor(bytesMax: number) {
@@ -48,6 +50,11 @@ export class MessageReader {
     if (this.#gathered === 0 || this.#stopped) return 0;
     if (this.#gathered < MESSAGE_PREFIX_BYTES || this.#buffer === null) return MESSAGE_PREFIX_BYTES;
     return MESSAGE_PREFIX_BYTES + readUint32(this.#buffer, 1) - this.#gathered;
+  }
+
+  /** How much more memory the incomplete message needs. Its buffer may have room for some of the missing bytes. */
+  get unheldBytes(): number {
+    return this.#gathered + this.missingBytes - this.#heldBytes;
   }
 
   /** Reads `bytes[from, end)`, the next data of the stream, and passes each complete message to `sink`. */
@@ -74,11 +81,16 @@ export class MessageReader {
   release(sink: MessageSink): void {
     this.#stopped = true;
     if (this.#buffer !== null) {
-      sink.onMessageMemoryChange(-this.#buffer.length);
       giveBack(this.#buffer);
+      this.#forgetBuffer(sink);
     }
+  }
+
+  #forgetBuffer(sink: MessageSink): void {
+    sink.onMessageMemoryChange(-this.#heldBytes);
     this.#buffer = null;
     this.#gathered = 0;
+    this.#heldBytes = 0;
   }
 
   #rejectOversize(length: number, sink: MessageSink): void {
@@ -105,9 +117,7 @@ export class MessageReader {
     at = this.#fillBuffer(bytes, at, end, total, sink);
     const whole = this.#buffer;
     if (this.#gathered < total || whole === null) return at;
-    this.#buffer = null;
-    this.#gathered = 0;
-    sink.onMessageMemoryChange(-whole.length);
+    this.#forgetBuffer(sink);
     if (!sink.onMessage(whole[0] !== 0, whole.subarray(MESSAGE_PREFIX_BYTES, total)))
       this.#stopped = true;
     giveBack(whole);
@@ -136,11 +146,13 @@ export class MessageReader {
   #ensureCapacity(needed: number, total: number, sink: MessageSink): boolean {
     const oldSize = this.#buffer?.length ?? 0;
     if (needed <= oldSize) return true;
-    const free = total > GATHER_BYTES_MIN ? takeFreeBuffer(total) : null;
+    // A message that waits for its turn has sent at most a small window, and must not take a whole buffer.
+    const free = needed > GATHER_BYTES_MIN ? takeFreeBuffer(total) : null;
     // The size at least doubles, up to `total`, so that copying stays cheap.
     const sizeMin = Math.max(needed, Math.min(total, Math.max(2 * oldSize, GATHER_BYTES_MIN)));
     const grown = free ?? allocate(sizeMin);
-    if (!sink.onMessageMemoryChange(grown.length - oldSize)) {
+    const heldBytes = Math.min(grown.length, total);
+    if (!sink.onMessageMemoryChange(heldBytes - this.#heldBytes)) {
       this.#stopped = true;
       giveBack(grown);
       return false;
@@ -150,6 +162,7 @@ export class MessageReader {
       giveBack(this.#buffer);
     }
     this.#buffer = grown;
+    this.#heldBytes = heldBytes;
     return true;
   }
 }

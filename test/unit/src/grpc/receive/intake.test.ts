@@ -1,11 +1,13 @@
 /** More requests than fit into memory: their clients wait, small requests pass, and no client blocks the others. */
 import assert from "node:assert/strict";
 import { afterEach, describe, it, mock } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { MemoryAccount } from "../../../../../src/base/memory-account.ts";
 import { FrameType, readUint32 } from "../../../../../src/grpc/frame.ts";
 import { SMALL_WINDOW_BYTES, STREAM_WINDOW_BYTES } from "../../../../../src/grpc/limits.ts";
 import { Status } from "../../../../../src/grpc/service.ts";
+import { fillAccount } from "../../../../support/full-account.ts";
 import { startEcho, type EchoServer } from "../support/echo-server.ts";
 import {
   frame,
@@ -92,10 +94,10 @@ const WHOLE = message(Buffer.alloc(300_000, 1));
 const HALF = 160_000;
 
 /** Sends halves of messages, and acknowledges the small windows. */
-async function press(client: RawClient, streams: readonly number[]): Promise<void> {
+async function press(client: RawClient, streams: readonly number[], bytes = HALF): Promise<void> {
   for (const streamId of streams) {
     open(client, streamId);
-    send(client, streamId, WHOLE.subarray(0, HALF), false);
+    send(client, streamId, WHOLE.subarray(0, bytes), false);
   }
   await client.until(() => windowsOf(client).length > 0, "small windows");
   assert.deepEqual(windowsOf(client), [SMALL_WINDOW_BYTES]);
@@ -124,15 +126,29 @@ afterEach(async () => {
   assert.deepEqual([requests.bytes, calls.bytes % CALLS_BYTES, calls.clients.size], [0, 0, 0]);
 });
 
+/** Lets time pass until `condition` holds. */
+async function passTime(client: RawClient, condition: () => boolean, what: string): Promise<void> {
+  const timer = setInterval(() => (nowMs += 1_000), 20);
+  await client.until(condition, what).finally(() => clearInterval(timer));
+}
+
 describe("a server without memory for large requests", () => {
+  /** Clients divide 3 MB of `requests`. */
+  const TIGHT = { slowedAtBytes: 1_500_000 };
+  /** More messages than one connection may have on their way. */
+  const MANY = idsFrom(1, 200);
+  const admittedAt = (client) => MANY.filter((id) => granted(client, id) > 0).length;
+
   it("lets them wait, serves small ones meanwhile, and later restores the windows", async () => {
-    await start();
+    await start(TIGHT);
     const client = await join();
+    const empty = fillAccount(requests);
     await press(client, [1, 3, 5]);
     client.write(unaryRequest(7, "/t.T/Echo", SMALL));
     assert.equal((await client.trailers(7)).get("grpc-status"), "0");
     assert.equal(granted(client, 3), 0);
     makeRoom();
+    empty();
     for (const streamId of [1, 3, 5]) await finish(client, streamId);
     await answer(client, 3);
     for (const streamId of [1, 3, 5])
@@ -141,8 +157,9 @@ describe("a server without memory for large requests", () => {
   });
 
   it("begins the calls of one method in their order, whatever their sizes", async () => {
-    await start();
+    await start(TIGHT);
     const client = await join();
+    const empty = fillAccount(requests);
     await press(client, [1, 3]);
     const numbered = (id) => unaryRequest(id, "/t.T/Hold", SMALL, [["id", `${id}`]]);
     client.write(...idsFrom(5, 20).map(numbered));
@@ -150,6 +167,7 @@ describe("a server without memory for large requests", () => {
     assert.equal(echo.held.length, 0);
     client.write(...[1, 3].map((id) => frame(FrameType.rstStream, 0, id, Buffer.alloc(4))));
     await answer(client, 20);
+    empty();
     assert.deepEqual(
       echo.held.map((call) => Number(call.header("id"))),
       idsFrom(5, 20),
@@ -167,7 +185,7 @@ describe("a server without memory for large requests", () => {
   });
 
   it("admits a light connection's message while a heavy one has used up its share", async () => {
-    await start();
+    await start(TIGHT);
     const [heavy, light] = [await join(), await join()];
     await press(heavy, idsFrom(1, 20));
     await press(light, [1]);
@@ -177,31 +195,76 @@ describe("a server without memory for large requests", () => {
     assert.ok(granted(heavy, 1) > 0 && granted(heavy, 21) === 0);
   });
 
-  it("gives a paused client no further room, and takes none of its calls", async () => {
+  it("counts unfinished messages only in the account of requests", async () => {
     await start();
     const client = await join();
-    const ids = idsFrom(1, 20);
-    await press(client, ids);
+    await press(client, [1, 3, 5]);
     makeRoom();
-    await sync(client);
-    const admitted = () => ids.filter((id) => granted(client, id) > 0).length;
-    const before = admitted();
-    nowMs += 60_000;
-    await client.until(() => windowsOf(client).length === 2, "the question whether it runs");
-    await sync(client);
-    assert.deepEqual([calls.bytes, admitted(), client.of(FrameType.headers, 1)], [0, before, []]);
-    client.write(SETTINGS_ACK);
-    await client.until(() => admitted() > before, "further room");
+    await client.until(() => granted(client, 5) > 0, "window for all");
+    assert.equal(calls.bytes, 0);
+    assert.ok(requests.bytes >= 3 * WHOLE.length);
   });
 
-  it("ends a message that has stopped arriving once such messages slow others down", async () => {
-    await start({ slowedAtBytes: 2 * HALF });
+  it("lets an admitted message finish and wait, although the last limit is reached", async () => {
+    await start();
     const client = await join();
     await press(client, [1, 3]);
-    makeRoom();
-    await client.until(() => granted(client, 1) > 0, "window for the first");
-    nowMs += 200;
-    assert.equal((await client.trailers(1)).get("grpc-status"), "14");
+    await client.until(() => granted(client, 3) > 0, "window for both");
+    const { freeBytes } = requests;
+    requests.add(freeBytes);
+    for (const streamId of [1, 3]) await finish(client, streamId);
+    await sync(client);
+    requests.add(-freeBytes);
+    await answer(client, 2);
+  });
+
+  it("keeps the room of all messages while any of them arrives, and admits no more", async () => {
+    await start();
+    const client = await join();
+    await press(client, MANY, SMALL_WINDOW_BYTES);
+    const [admitted, { bytes }] = [admittedAt(client), requests];
+    assert.ok(admitted > 1 && admitted < MANY.length);
+    for (let at = 0; at < 5; at++) {
+      send(client, 1, Buffer.alloc(1), false);
+      await sync(client);
+      nowMs += 600;
+      await sleep(70);
+    }
+    assert.deepEqual([admittedAt(client), windowsOf(client).length], [admitted, 1]);
+    assert.equal(requests.bytes, bytes);
+  });
+
+  it("frees the room of a paused client, takes none of its calls, and returns the room", async () => {
+    await start();
+    const client = await join();
+    await press(client, MANY, SMALL_WINDOW_BYTES);
+    const [admitted, { bytes }] = [admittedAt(client), requests];
+    await passTime(client, () => windowsOf(client).length === 2, "the question whether it runs");
+    await sync(client);
+    assert.ok(requests.bytes < bytes / 10);
+    assert.deepEqual([admittedAt(client), client.of(FrameType.headers, 1)], [admitted, []]);
+    send(client, 1, Buffer.alloc(1), false);
+    client.write(SETTINGS_ACK);
+    await sync(client);
+    assert.deepEqual([admittedAt(client), requests.bytes], [admitted, bytes]);
+  });
+
+  it("admits further messages of a client that runs, but has abandoned the first ones", async () => {
+    await start();
+    const client = await join();
+    await press(client, MANY, SMALL_WINDOW_BYTES);
+    const admitted = admittedAt(client);
+    await passTime(client, () => windowsOf(client).length === 2, "the question whether it runs");
+    client.write(SETTINGS_ACK);
+    await client.until(() => admittedAt(client) > admitted, "further room");
+  });
+
+  it("ends all messages of a silent connection once they slow others down", async () => {
+    await start({ slowedAtBytes: 2 * HALF });
+    const client = await join();
+    await press(client, [1, 3, 5, 7]);
+    await passTime(client, () => client.of(FrameType.headers, 7).length > 0, "the last status");
+    for (const id of [1, 7]) assert.equal((await client.trailers(id)).get("grpc-status"), "14");
   });
 });
 
