@@ -27,7 +27,7 @@ export function parseProto(file: string, source: string): ProtoFile {
   }
 }
 
-/** Returns the type and those in it. Names must be unique over all files, so an enum called Type or Kind gets its message's too. */
+/** Returns the type and those in it. Names are unique over all files, so an enum called Type or Kind gets a prefix. */
 function typesOf(type: protobuf.ReflectionObject): (MessageType | EnumType)[] {
   const common = { doc: docOf(type), name: type.name, fullName: type.fullName.slice(1) };
   if (type instanceof protobuf.Enum) {
