@@ -7,8 +7,8 @@ import { MANIFEST, MEMBER_SCRIPTS, ESBUILD_OPTIONS, licenses } from "./bundling.
 import { plainMembers } from "./plain-members.ts";
 
 const OUTPUT = "dist/bin";
-/** Every program needs one small function of this package, and loading all of it takes 20 ms. */
-const INLINED = "@exodus/bytes";
+/** Packages of many small modules, most of them unused. Loading them as they are takes 20 and 110 ms. */
+const INLINED = /^@(?:exodus|peculiar)\//;
 const SCRIPTS = {
   ...MEMBER_SCRIPTS,
   "quorate-operator": "operator/main",
@@ -23,7 +23,7 @@ const { metafile } = await build({
   entryPoints: Object.entries(SCRIPTS).map(([out, path]) => ({ in: `dist/${path}.js`, out })),
   // Other packages become part of the build: see "Dependencies" in CONTRIBUTING.md.
   external: [
-    ...Object.keys(MANIFEST.dependencies).filter((name) => name !== INLINED),
+    ...Object.keys(MANIFEST.dependencies).filter((name) => !INLINED.test(name)),
     "*/bundle-page.js",
   ],
   plugins: [plainMembers],
