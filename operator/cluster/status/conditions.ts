@@ -51,6 +51,8 @@ type Conditions = {
 
 /** How long a majority must be missing before the quorum is reported as lost. */
 const LOST_AFTER_MS = 300_000;
+/** How long the pod of a new voter may take to become ready. */
+const FIRST_PROBE_MS = 30_000;
 
 export function buildConditions(
   observed: ObservedState,
@@ -115,7 +117,7 @@ function buildAvailable(view: ClusterView | null): ClusterCondition<"Available">
     return condition("Available", false, "NoQuorum", unansweredMessage(view));
   if (isFrozen(view.observed))
     return condition("Available", false, "Frozen", "the cluster is frozen: it takes no writes");
-  const healthy = healthyVoters(view);
+  const healthy = healthyVoters(view) + view.slots.filter((slot) => awaitsProbe(view, slot)).length;
   const quorum = quorumOf(view.voters.length);
   const [alarm] = valueOf(view.observed.alarms) ?? [];
   const alarmText =
@@ -135,6 +137,21 @@ function buildAvailable(view: ClusterView | null): ClusterCondition<"Available">
         "NoQuorum",
         `${healthy} of ${view.voters.length} voters are healthy, and ${quorum} are needed`,
       );
+}
+
+/**
+ * Whether the member has just become a voter and takes part, but the kubelet has yet to report its pod as ready. The second
+ * member of a cluster is needed for the quorum from its promotion on, so every new cluster would otherwise seem to lose it.
+ */
+function awaitsProbe({ journal, observed }: ClusterView, slot: MemberSlot): boolean {
+  const { name, member, state, isHealthy } = slot;
+  if (isHealthy || member?.isLearner !== false || state?.leader == null) return false;
+  const recent = journal.history.filter(
+    ({ finishedAt }) => Math.abs(observed.now - Date.parse(finishedAt)) < FIRST_PROBE_MS,
+  );
+  return [journal.operation, ...recent].some(
+    (each) => each?.type === "AddMember" && each.member === name,
+  );
 }
 
 /**

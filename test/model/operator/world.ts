@@ -69,6 +69,8 @@ export interface Process {
   annotation: string;
   /** The member has applied at least this many entries, because it answered a linearizable read. */
   readAt: number;
+  /** When the pod is reported as ready; null while the member fails its readiness probe. */
+  readyAt: number | null;
 }
 
 export class World {
@@ -95,6 +97,8 @@ export class World {
   noticesCopies = true;
   /** Members add no learner in the first seconds of their connections. */
   areConnectionsNew = false;
+  /** How long Kubernetes takes to report that a member passes its readiness probe. */
+  probeLagMs = 0;
   readonly releases: Releases = new Releases();
   /** Versions that do not start, with their last log output. */
   readonly broken: Map<string, string> = new Map();
@@ -285,8 +289,11 @@ export class World {
     const process = this.processes.get(name) ?? this.#launch(pod);
     if (process === null) return;
     this.#refresh(process, pod);
-    const ready = this.time.now() >= process.upAt && this.#isReady(process);
-    const running = this.time.now() >= process.upAt;
+    const now = this.time.now();
+    const running = now >= process.upAt;
+    const passes = running && this.#isReady(process);
+    process.readyAt = passes ? (process.readyAt ?? now + this.probeLagMs) : null;
+    const ready = now >= (process.readyAt ?? Infinity);
     this.#setStatus(pod, runningStatus(pod, running, ready, this.time.wall()));
   }
 
@@ -330,6 +337,7 @@ export class World {
       fileAt: this.time.now(),
       annotation: "",
       readAt: 0,
+      readyAt: null,
     };
     this.processes.set(name, process);
     this.percentBytes ||= process.quotaBytes / 100;
