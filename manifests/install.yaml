@@ -3218,6 +3218,19 @@ spec:
                   description: Git commit of the build that the members run. Not set while members run different builds.
                   maxLength: 253
                   type: string
+                comparison:
+                  description: The operator's comparison of the members' data. Not set before the first comparison.
+                  properties:
+                    lastTime:
+                      description: When the members were last compared. A restore or a recovery discards earlier comparisons.
+                      format: date-time
+                      type: string
+                    membersDiffer:
+                      description: True if the members have different data, or a member is fenced because its data differs. The Stalled condition says what to do.
+                      type: boolean
+                  required:
+                    - membersDiffer
+                  type: object
                 conditions:
                   description: "Conditions of the cluster: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, AccessAtRisk, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive), BootstrapApplied (only with spec.bootstrap), HistoryLeftBehind (only with such data), and Following (only with spec.follow)."
                   items:

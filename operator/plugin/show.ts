@@ -152,6 +152,7 @@ async function describeCluster(session: Session, cluster: QuorateCluster): Promi
     ["Endpoint", status?.endpoint ?? "unknown"],
     ["Version", versionText(cluster)],
     ["Database", sizeText(status?.dbSize, "unknown") + quota],
+    ...(memberCount(cluster) < 2 ? [] : [["Compared", comparisonText(cluster, now)] as const]),
     ...(alarms.length === 0 ? [] : [["Alarms", alarms.join(", ")] as const]),
     ...(volumes === null ? [] : [["Volumes", volumes] as const]),
     ...(operation === undefined ? [] : [["Operation", operationText(operation, now)] as const]),
@@ -183,6 +184,12 @@ function setAsideTexts({ status }: QuorateCluster): string[] {
       return `Set aside  ${sizeText(size, "")} on ${member}, from before a ${cause.toLowerCase()}${when}\n  restore  ${restoreCommand}\n  delete   ${deleteCommand}\n`;
     },
   );
+}
+
+function comparisonText({ status }: QuorateCluster, now: number): string {
+  const { lastTime, membersDiffer = false } = status?.comparison ?? {};
+  const when = lastTime === undefined ? "unknown" : `${age(now - Date.parse(lastTime))} ago`;
+  return membersDiffer ? `${when}; the members differ` : when;
 }
 
 function membersText(cluster: QuorateCluster): string {

@@ -1587,6 +1587,17 @@ export interface BackupSummary {
   readonly revision?: number | undefined;
 }
 
+/** The operator's comparison of the members' data. Not set before the first comparison. */
+export interface ComparisonStatus {
+  /** When the members were last compared. A restore or a recovery discards earlier comparisons. */
+  readonly lastTime?: string | undefined;
+  /**
+   * True if the members have different data, or a member is fenced because its data differs. The Stalled condition
+   * says what to do.
+   */
+  readonly membersDiffer: boolean;
+}
+
 /** A data directory that was set aside. */
 export interface SetAsideStatus {
   /** Identifies the data in a restore. */
@@ -1830,6 +1841,8 @@ export interface QuorateClusterStatus {
   readonly members?: readonly MemberStatus[] | undefined;
   /** The newest complete backup of this cluster. */
   readonly backup?: BackupSummary | undefined;
+  /** The operator's comparison of the members' data. Not set before the first comparison. */
+  readonly comparison?: ComparisonStatus | undefined;
   /**
    * The etcd users that the operator created and that no longer have a QuorateUser, for example because its
    * deletionPolicy was Retain. These users can still log in.

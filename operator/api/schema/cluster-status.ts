@@ -215,6 +215,19 @@ export const CLUSTER_STATUS: ObjectNode = object(
       lastSuccess: time("When the backup completed."),
       revision: int64("The etcd revision of the backup.", { minimum: 0 }),
     }),
+    comparison: object(
+      "ComparisonStatus",
+      "The operator's comparison of the members' data. Not set before the first comparison.",
+      {
+        lastTime: time(
+          "When the members were last compared. A restore or a recovery discards earlier comparisons.",
+        ),
+        membersDiffer: boolean(
+          "True if the members have different data, or a member is fenced because its data differs. The Stalled condition says what to do.",
+          { required: true },
+        ),
+      },
+    ),
     orphanedUsers: list(
       "The etcd users that the operator created and that no longer have a QuorateUser, for example because its deletionPolicy was Retain. These users can still log in.",
       string("Name of an etcd user.", WORD),

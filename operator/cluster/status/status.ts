@@ -4,11 +4,12 @@
  * `journal.pinned` has the inputs of the pod template besides the spec, such as the version. They are stored in the journal so
  * that an upgrade of the operator does not change them.
  */
+import { timeText } from "../../../src/base/time-text.ts";
 import { versionInTag } from "../../../src/base/version.ts";
 import type { MemberStatus, OperationStatus, QuorateClusterStatus } from "../../api/gen/types.ts";
 import { roundedQuantity } from "../../api/quantity.ts";
 import type { Action } from "../model/action.ts";
-import { doubtOf } from "../model/doubts.ts";
+import { doubtOf, lastComparison } from "../model/doubts.ts";
 import { buildConditions } from "./conditions.ts";
 import { imageOf } from "../objects/stateful-set.ts";
 import { type ObservedState, specOf, valueOf } from "../model/observed-state.ts";
@@ -92,6 +93,7 @@ export function buildStatus(
       : { operation: operationStatus(journal.operation, action) }),
     members: view.slots.map((slot) => memberStatus(view, slot)),
     ...lastBackupOf(observed),
+    ...comparisonOf(view, outcome),
     ...orphanedUsersOf(observed),
     ...setAsideStatusOf(view),
     ...(journal.lineage === undefined ? {} : { lineage: journal.lineage }),
@@ -198,6 +200,17 @@ function phaseOf(view: ClusterView, { pod, boot, name }: MemberSlot): MemberStat
   return view.observed.members.has(name) && pod.status?.phase === "Running"
     ? "Unreachable"
     : "Pending";
+}
+
+/** A claim's annotation can say that its member differs although a new journal has no comparison yet. */
+function comparisonOf(
+  view: ClusterView,
+  { problems }: Outcome,
+): Pick<QuorateClusterStatus, "comparison"> {
+  const membersDiffer = problems.some(({ reason }) => reason === "MembersDiffer");
+  const last = lastComparison(view);
+  if (last === null) return membersDiffer ? { comparison: { membersDiffer } } : {};
+  return { comparison: { lastTime: timeText(Date.parse(last.at)), membersDiffer } };
 }
 
 function lastBackupOf({ backups }: ObservedState): Pick<QuorateClusterStatus, "backup"> {

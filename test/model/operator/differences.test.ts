@@ -112,6 +112,29 @@ async function createAgain(sandbox: Sandbox, meanwhile?: () => Promise<void>): P
   sandbox.create({});
 }
 
+describe("the status", () => {
+  it("says when the members were last compared, and that they differ until a person has decided", async () => {
+    await settled(1, async (sandbox) => {
+      const comparison = (): object => ({ ...sandbox.cluster.status?.comparison });
+      const lastTime = (): string => `${sandbox.journal?.comparison?.at.slice(0, 19)}Z`;
+      await sandbox.time.run(MINUTE);
+      const first = lastTime();
+      assert.deepEqual(comparison(), { lastTime: first, membersDiffer: false });
+      await outvote(sandbox, "kv-2");
+      assert.notEqual(lastTime(), first);
+      assert.deepEqual(comparison(), { lastTime: lastTime(), membersDiffer: true });
+      // The next comparison leaves out the fenced member, and the others agree.
+      sandbox.clockAheadMs = 3 * DAY_MS;
+      await sandbox.time.run(2 * MINUTE);
+      assert.deepEqual(comparison(), { lastTime: lastTime(), membersDiffer: true });
+      sandbox.task("replace", { replaceMember: { member: "kv-2" } });
+      await completes(sandbox, "replace");
+      await sandbox.time.run(2 * MINUTE);
+      assert.deepEqual(comparison(), { lastTime: lastTime(), membersDiffer: false });
+    });
+  });
+});
+
 describe("a member that the daily comparison outvotes", () => {
   it("is fenced without an alarm, and stays so if another member fails", async () => {
     await settled(1, async (sandbox) => {

@@ -2075,6 +2075,19 @@ spec:
                       minimum: 0
                       description: The etcd revision of the backup.
                   description: The newest complete backup of this cluster.
+                comparison:
+                  type: object
+                  required:
+                    - membersDiffer
+                  properties:
+                    lastTime:
+                      type: string
+                      format: date-time
+                      description: When the members were last compared. A restore or a recovery discards earlier comparisons.
+                    membersDiffer:
+                      type: boolean
+                      description: True if the members have different data, or a member is fenced because its data differs. The Stalled condition says what to do.
+                  description: The operator's comparison of the members' data. Not set before the first comparison.
                 orphanedUsers:
                   type: array
                   x-kubernetes-list-type: set

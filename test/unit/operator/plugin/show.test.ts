@@ -3,7 +3,7 @@ import { beforeEach, describe, it } from "node:test";
 import type { QuorateCluster, QuorateTask } from "../../../../operator/api/gen/types.ts";
 import { KubeError } from "../../../../operator/kube/api.ts";
 import { LEASE, QUORATE_TASK } from "../../../../operator/kube/resources.ts";
-import { NAMESPACE, Stage } from "./stage.ts";
+import { NAMESPACE, NOW, Stage } from "./stage.ts";
 
 describe("kubectl quorate status", () => {
   let stage: Stage;
@@ -40,6 +40,18 @@ describe("kubectl quorate status", () => {
       /^kv-2 +8e9e05c521646942 +Voter +Running +no/m,
     ])
       assert.match(text, part);
+  });
+
+  it("shows when the members were last compared, and whether they differ", async () => {
+    const lastTime = new Date(NOW - 3 * 3_600_000).toISOString();
+    await stage.addCluster("new");
+    await stage.addCluster("same", {}, { comparison: { lastTime, membersDiffer: false } });
+    await stage.addCluster("split", {}, { comparison: { lastTime, membersDiffer: true } });
+    await stage.addCluster("single", { replicas: 1 }, { replicas: 1 });
+    assert.match(await stage.run("status", "new"), /^Compared +unknown$/m);
+    assert.match(await stage.run("status", "same"), /^Compared +3h ago$/m);
+    assert.match(await stage.run("status", "split"), /^Compared +3h ago; the members differ$/m);
+    assert.doesNotMatch(await stage.run("status", "single"), /^Compared/m);
   });
 
   const conditionsOf = (...rows: readonly string[]): object[] =>

@@ -15,7 +15,7 @@ import { FakeApi, type FakeClient } from "../../../model/operator/fake-api/fake-
 import { customKind } from "../../../model/operator/fake-api/kinds.ts";
 
 export const NAMESPACE = "data";
-const NOW: number = Date.parse("2026-05-04T03:02:01Z");
+export const NOW: number = Date.parse("2026-05-04T03:02:01Z");
 
 const member = (name: string, leader: boolean): object => ({
   name,
