@@ -1,19 +1,28 @@
-/** `npm run generate` writes manifests/monitoring/alerts.yaml from the list in operator/alerts. */
+/** `npm run generate` writes the rule files in manifests/monitoring from the lists in operator/alerts. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { stringify } from "yaml";
-import { generalGroups } from "./alerts/alerts.ts";
+import { type RuleGroup, generalGroups, operatorGroups } from "./alerts/alerts.ts";
 
-export const ALERTS_MANIFEST = "manifests/monitoring/alerts.yaml";
-
-const HEAD = `# Alerts for a Quorate cluster. Those that use etcd's metrics also work for an etcd cluster whose job name matches.
+const OF_MEMBERS = `# Alerts for a Quorate cluster. Those that use etcd's metrics also work for an etcd cluster whose job name matches.
 # A job of a PodMonitor is called NAMESPACE/NAME. Tested by test/conformance/alerts.test.ts.
-# Generated from operator/alerts by \`npm run generate\`. Do not edit.
+`;
+const OF_OPERATOR = `# Alerts that use the metrics of the operator and of its archivers. Tested by test/conformance/operator-alerts.test.ts.
 `;
 
-export function renderAlertsManifest(): string {
-  return HEAD + stringify({ groups: generalGroups() }, { lineWidth: 120, blockQuote: "literal" });
+/** The text of each file, by its path from the repository's root. */
+export function alertManifests(): Map<string, string> {
+  return new Map([
+    ["manifests/monitoring/alerts.yaml", render(OF_MEMBERS, generalGroups())],
+    ["manifests/monitoring/operator-alerts.yaml", render(OF_OPERATOR, operatorGroups())],
+  ]);
+}
+
+function render(head: string, groups: readonly RuleGroup[]): string {
+  const body = stringify({ groups }, { lineWidth: 120, blockQuote: "literal" });
+  return `${head}# Generated from operator/alerts by \`npm run generate\`. Do not edit.\n${body}`;
 }
 
 if (process.argv[1] === import.meta.filename)
-  writeFileSync(join(import.meta.dirname, "..", ALERTS_MANIFEST), renderAlertsManifest());
+  for (const [path, text] of alertManifests())
+    writeFileSync(join(import.meta.dirname, "..", path), text);

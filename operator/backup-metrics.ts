@@ -44,8 +44,8 @@ export class BackupMetrics implements BackupGauges {
   readonly #scheduleInterval: GaugeByObject;
 
   constructor(registry: Registry) {
-    const cluster = ["namespace", "cluster"];
-    const schedule = ["namespace", "schedule", "cluster"];
+    const cluster = ["namespace", "cluster", "quorate_io_cluster"];
+    const schedule = ["namespace", "schedule", "cluster", "quorate_io_cluster"];
     this.#clusterSuccess = new GaugeByObject(
       registry,
       "cluster_backup_last_success_timestamp_seconds",
@@ -86,7 +86,7 @@ export class BackupMetrics implements BackupGauges {
 
   cluster({ namespace, name }: ObjectRef, backups: ClusterBackups | null): void {
     const key = `${namespace ?? ""}/${name}`;
-    const labels = { namespace: namespace ?? "", cluster: name };
+    const labels = { namespace: namespace ?? "", ...clusterLabels(name) };
     this.#clusterSuccess.set(key, labels, backups?.lastSuccessSeconds ?? null);
     this.#clusterHealthy.set(key, labels, toZeroOrOne(backups?.healthy));
     this.#clusterArchived.set(key, labels, toZeroOrOne(backups?.archived));
@@ -95,10 +95,19 @@ export class BackupMetrics implements BackupGauges {
 
   schedule({ namespace, name }: ObjectRef, backups: ScheduleBackups | null): void {
     const key = `${namespace ?? ""}/${name}`;
-    const labels = { namespace: namespace ?? "", schedule: name, cluster: backups?.cluster ?? "" };
+    const labels = {
+      namespace: namespace ?? "",
+      schedule: name,
+      ...clusterLabels(backups?.cluster ?? ""),
+    };
     this.#scheduleSuccess.set(key, labels, backups?.lastSuccessSeconds ?? null);
     this.#scheduleInterval.set(key, labels, backups?.intervalSeconds ?? null);
   }
+}
+
+/** Many installations of Prometheus use the label `cluster` for the Kubernetes cluster, which then replaces ours. */
+function clusterLabels(name: string): Labels {
+  return { cluster: name, quorate_io_cluster: name };
 }
 
 function toZeroOrOne(condition: boolean | null | undefined): number | null {

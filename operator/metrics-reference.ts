@@ -12,6 +12,9 @@ const INTRODUCTION = `# The operator's metrics
 The operator serves these metrics at \`/metrics\` on port 8080 (the chart's \`metrics.port\`), along with \`nodejs_…\` and \`process_…\`.
 [Operate a cluster](../kubernetes-operations.md#metrics-and-alerts) shows how to collect them. Labels are in braces.
 
+Only the leader among the operator's replicas exports the metrics about resources. Use \`quorate_io_cluster\` for the name of a QuorateCluster.
+If Prometheus gives its targets a label \`cluster\` or \`namespace\`, it renames the metric's own to \`exported_cluster\` or \`exported_namespace\`.
+
 | metric | type | meaning |
 | --- | --- | --- |
 `;

@@ -4,6 +4,7 @@ import { BackupMetrics } from "./backup-metrics.ts";
 import type { Resource } from "./kube/api.ts";
 import type { RunnerObserver } from "./kube/runner.ts";
 import type { CallReport } from "./kube/transport.ts";
+import { type Watched, exposeStatuses } from "./status-metrics.ts";
 
 const RECONCILE_SECONDS = [0.005, 0.02, 0.1, 0.5, 1, 2.5, 5, 10, 30, 60];
 const CALL_SECONDS = [0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10, 30];
@@ -11,6 +12,8 @@ const CALL_SECONDS = [0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 1
 export class Metrics {
   readonly registry: Registry = new Registry();
   readonly backups: BackupMetrics = new BackupMetrics(this.registry);
+  /** The objects whose status is exported. */
+  watched: Watched = () => [];
   readonly #reconciles: Counter;
   readonly #reconcileSeconds: Histogram;
   readonly #queueDepth: Gauge;
@@ -22,6 +25,7 @@ export class Metrics {
   readonly #eventsDropped: Counter;
 
   constructor(version: string, commit = "unknown") {
+    exposeStatuses(this.registry, (kind) => this.watched(kind));
     const registers = [this.registry];
     const name = (rest: string): string => `quorate_operator_${rest}`;
     this.#reconciles = new Counter({

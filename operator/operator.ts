@@ -6,7 +6,7 @@ import { QUORATE_VERSION } from "../src/base/version.ts";
 import type { OperatorConfig } from "./runtime/config.ts";
 import type { BuiltController, ControllerDefinition } from "./runtime/context.ts";
 import { reportingFailures } from "./runtime/failures.ts";
-import { type KubeApi, KubeError } from "./kube/api.ts";
+import { type KubeApi, KubeError, type KubeObject, type Resource } from "./kube/api.ts";
 import { Runner } from "./kube/runner.ts";
 import { Elector } from "./kube/election.ts";
 import { Events } from "./kube/events.ts";
@@ -59,6 +59,7 @@ export class Operator {
     this.#controllers = controllers.map((definition) => this.#build(definition));
     this.#elector = this.#createElector();
     metrics.onLeader(false);
+    metrics.watched = (kind) => (this.isLeader ? this.#allWatched(kind) : []);
   }
 
   /** Serves probes, starts watching and joins the leader election. Rejects if the port is in use. */
@@ -178,6 +179,15 @@ export class Operator {
   #startReconciling(): void {
     this.#options.metrics.onLeader(true);
     for (const { runner } of this.#controllers) void runner.work();
+  }
+
+  /** Several controllers may watch one kind, and any one of their copies will do. */
+  #allWatched(kind: Resource): readonly KubeObject[] {
+    for (const { runner } of this.#controllers) {
+      const objects = runner.allWatched(kind);
+      if (objects !== null) return objects;
+    }
+    return [];
   }
 
   #hangingControllers(): readonly string[] {

@@ -216,13 +216,17 @@ groups:
           histogram_quantile(0.99, sum without (grpc_type) (
             rate(grpc_server_handling_seconds_bucket{job=~".*(etcd|quorate).*|.+/.+", grpc_service=~"(etcdserver|v3lock|v3election)pb.+", grpc_type="unary", grpc_method!~"Defragment|Hash|HashKV|Lock|Campaign"}[5m])
           )) > 0.15
+          or
+          histogram_quantile(0.99, sum without (success) (
+            rate(etcd_server_request_duration_seconds_bucket{job=~".*(etcd|quorate).*|.+/.+", type=~"Range|Put|DeleteRange|Txn|ReadonlyTxn|LeaseGrant|LeaseRevoke"}[5m])
+          )) > 0.15
+          unless on (job, instance) grpc_server_handling_seconds_count{job=~".*(etcd|quorate).*|.+/.+"}
         for: 10m
         labels:
           severity: critical
         annotations:
           summary: The slowest 1% of a method's requests take more than 150 ms.
-          description: quorate_slow_requests_total and the log lines 'a request took long' show where the time goes. This alert
-            needs --metrics=extensive.
+          description: quorate_slow_requests_total and the log lines 'a request took long' show where the time goes.
       - alert: QuorateHighNumberOfFailedProposals
         expr: |
           rate(etcd_server_proposals_failed_total{job=~".*(etcd|quorate).*|.+/.+"}[15m]) > 5

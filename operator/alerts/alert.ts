@@ -1,4 +1,4 @@
-/** Declares the types that describe an alert about members. `alerts.ts` has the list of alerts. */
+/** Declares the types that describe an alert. `alerts.ts` has the list of alerts. */
 
 /**
  * A label matcher that selects the members of every cluster. It matches Prometheus jobs with "etcd" or "quorate" in their name,
@@ -29,7 +29,7 @@ interface NamedRule extends Rule {
   readonly severity: "critical" | "warning";
 }
 
-/** An alert of manifests/monitoring/alerts.yaml. */
+/** An alert of a file in manifests/monitoring. */
 interface GeneralAlert extends NamedRule {
   readonly description: string;
   /**

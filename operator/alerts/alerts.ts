@@ -10,6 +10,7 @@
  */
 import { type Alert, MEMBERS, type MonitoredCluster, type Rule } from "./alert.ts";
 import { MEMBER_ALERTS } from "./members.ts";
+import { OPERATOR_GROUPS } from "./operator.ts";
 import { REQUEST_ALERTS } from "./requests.ts";
 import { RESOURCE_ALERTS } from "./resources.ts";
 
@@ -35,7 +36,16 @@ export interface RuleGroup {
 
 /** The groups of manifests/monitoring/alerts.yaml. */
 export function generalGroups(): RuleGroup[] {
-  return Object.entries(GROUPS).map(([name, alerts]) => ({
+  return groupsOf(GROUPS);
+}
+
+/** The groups of manifests/monitoring/operator-alerts.yaml. */
+export function operatorGroups(): RuleGroup[] {
+  return groupsOf(OPERATOR_GROUPS);
+}
+
+function groupsOf(groups: Readonly<Record<string, readonly Alert[]>>): RuleGroup[] {
+  return Object.entries(groups).map(([name, alerts]) => ({
     name,
     rules: alerts.flatMap((alert) => {
       if (alert.inCluster === "only") return [];

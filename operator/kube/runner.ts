@@ -111,6 +111,13 @@ export class Runner {
     return matches[0] ?? null;
   }
 
+  /** Returns all objects of a kind as the watches last saw them, or null unless this controller keeps all of them whole. */
+  allWatched(kind: Resource): KubeObject[] | null {
+    const source = this.#options.sources.find(({ resource }) => resource === kind);
+    if (source === undefined || (source.trim ?? source.labelSelector) !== undefined) return null;
+    return [...this.#objectsOf(kind)];
+  }
+
   /** Starts the watches. Nothing is reconciled before `work` is called. */
   watch(): void {
     for (const { reflector } of this.#reflectors) reflector.start();
@@ -158,9 +165,13 @@ export class Runner {
     });
   }
 
-  *#primaryObjects(): Iterable<KubeObject> {
+  #primaryObjects(): Iterable<KubeObject> {
+    return this.#objectsOf(this.#options.sources[0]?.resource);
+  }
+
+  *#objectsOf(kind: Resource | undefined): Iterable<KubeObject> {
     for (const { resource, reflector } of this.#reflectors)
-      if (resource === this.#options.sources[0]?.resource) yield* reflector.objects.values();
+      if (resource === kind) yield* reflector.objects.values();
   }
 
   #scheduleResync(): void {

@@ -8,7 +8,14 @@ import { before, describe, it } from "node:test";
 import type { QuorateClusterSpec } from "../../operator/api/gen/types.ts";
 import { buildArchiveMonitor } from "../../operator/backup/jobs/archive.ts";
 import type { ClusterKey } from "../../operator/cluster/model/names.ts";
+import { QUORATE_USER } from "../../operator/kube/resources.ts";
 import { Metrics } from "../../operator/metrics.ts";
+import { Replicas } from "../model/operator/replicas.ts";
+import { MINUTE, idOf } from "../model/operator/settled.ts";
+import { createStore } from "../model/operator/theme-differences.ts";
+import { NAMESPACE } from "../model/operator/world.ts";
+import { CONDITION_CASES } from "./support/condition-cases.ts";
+import { SETUPS, type Scrapes, ingested, scrapesOf } from "./support/operator-scrapes.ts";
 import { type Labels, type PodMonitor, labelsOfTarget } from "../support/pod-monitor.ts";
 import { type Rendered, objectsOf, render } from "./support/helm.ts";
 import { OPERATOR_ALERTS_FILE, readRules } from "../support/monitoring.ts";
@@ -17,6 +24,7 @@ import {
   type RuleGroup,
   type RuleTest,
   type Series,
+  type Suite,
   selector,
   testRules,
 } from "../support/promtool.ts";
@@ -245,101 +253,268 @@ describe("on Kubernetes, Prometheus reports", () => {
     });
 });
 
-const HOUR = 3_600;
-const HEALTHY = "quorate_operator_cluster_backup_healthy";
-const ARCHIVED = "quorate_operator_cluster_archive_ready";
-const LEFT_BEHIND = "quorate_operator_cluster_history_left_behind";
-const SUCCESS = "quorate_operator_schedule_last_success_timestamp_seconds";
-const INTERVAL = "quorate_operator_schedule_interval_seconds";
+const IDENTITY =
+  "alertname, namespace, quorate_io_cluster, kind, name, schedule, condition, reason";
 
-interface BackupCase {
-  readonly at: string;
-  /** Labels of the alert, besides those of the rule. */
-  readonly labels: Labels;
-  /** Metrics with their labels and values. */
-  readonly series: readonly (readonly [string, Labels, string])[];
+/** Checks the alerts that fire in each of the given minutes, however Prometheus is set up. */
+async function expectAlerts(
+  scrapes: Scrapes,
+  byMinute: Readonly<Record<number, readonly Labels[]>>,
+): Promise<void> {
+  const expected = Object.entries(byMinute).map(([minute, alerts]) => ({
+    expr: `group by (${IDENTITY}) (ALERTS{alertstate="firing"})`,
+    eval_time: `${minute}m`,
+    exp_samples: alerts.map((each) => ({ labels: selector(each), value: 1 })),
+  }));
+  const groups = chartRules().map((group) => ({
+    ...group,
+    rules: group.rules.filter((rule) => JSON.stringify(rule).includes("quorate_operator_")),
+  }));
+  const suites = Object.entries(SETUPS).map(([name, setup]): [string, Suite] => [
+    name,
+    {
+      groups,
+      tests: [
+        {
+          interval: "1m",
+          input_series: ingested(scrapes, setup, operator),
+          promql_expr_test: expected,
+        },
+      ],
+    },
+  ]);
+  await testRules(Object.fromEntries(suites));
 }
 
-const BACKUP_CASES: Readonly<Record<string, BackupCase>> = {
-  QuorateBackupUnhealthy: {
-    at: "30m",
-    labels: { namespace: "data", cluster: "kv" },
-    series: [
-      [HEALTHY, { namespace: "data", cluster: "kv" }, "1x5 0x60"],
-      [HEALTHY, { namespace: "other", cluster: "kv" }, "1x60"],
-      [HEALTHY, { namespace: "data", cluster: "short" }, "1x20 0x60"],
-    ],
-  },
-  QuorateArchiveUnhealthy: {
-    at: "30m",
-    labels: { namespace: "data", cluster: "kv" },
-    series: [
-      [ARCHIVED, { namespace: "data", cluster: "kv" }, "1x5 0x60"],
-      [ARCHIVED, { namespace: "other", cluster: "kv" }, "1x60"],
-    ],
-  },
-  QuorateHistoryLeftBehind: {
-    at: "30m",
-    labels: { namespace: "data", cluster: "kv" },
-    series: [
-      [LEFT_BEHIND, { namespace: "data", cluster: "kv" }, "0x5 1x60"],
-      [LEFT_BEHIND, { namespace: "other", cluster: "kv" }, "1x5 0x60"],
-    ],
-  },
-  QuorateBackupOld: {
-    at: "5h",
-    labels: { namespace: "data", cluster: "kv", schedule: "hourly" },
-    series: [
-      [SUCCESS, { namespace: "data", cluster: "kv", schedule: "hourly" }, `${HOUR}x400`],
-      [INTERVAL, { namespace: "data", cluster: "kv", schedule: "hourly" }, `${HOUR}x400`],
-      [SUCCESS, { namespace: "other", cluster: "kv", schedule: "hourly" }, `${HOUR}+60x400`],
-      [INTERVAL, { namespace: "other", cluster: "kv", schedule: "hourly" }, `${HOUR}x400`],
-      [SUCCESS, { namespace: "data", cluster: "kv", schedule: "daily" }, `${HOUR}x400`],
-      [INTERVAL, { namespace: "data", cluster: "kv", schedule: "daily" }, `${24 * HOUR}x400`],
-      [SUCCESS, { namespace: "data", cluster: "kv", schedule: "suspended" }, "0x400"],
-    ],
-  },
-};
-
-describe("the alerts for backups", () => {
-  const rules = readRules(OPERATOR_ALERTS_FILE);
-
-  /** Prometheus keeps the namespace of the pod, and renames that of the metric. With `honor_labels` it keeps the metric's. */
-  const scraped = (labels: Labels, honored: boolean): Labels => {
-    const { namespace = "", ...rest } = labels;
-    const own = honored ? { namespace } : { exported_namespace: namespace };
-    return { ...operator(0), ...own, ...rest };
-  };
-
-  for (const [alert, { at, labels, series }] of Object.entries(BACKUP_CASES))
-    it(`${alert} fires only for the cluster that lacks them`, async () => {
-      const rule = rules.find((each) => each.alert === alert);
-      assert.ok(rule !== undefined);
-      const expected = {
-        exp_labels: { ...rule.labels, ...labels },
-        exp_annotations: rule.annotations,
-      };
-      const tests = [false, true].map((honored): RuleTest => ({
-        interval: "1m",
-        input_series: series.map(([name, own, values]) => ({
-          series: `${name}${selector(scraped(own, honored))}`,
-          values,
-        })),
-        alert_rule_test: [{ eval_time: at, alertname: alert, exp_alerts: [expected] }],
-      }));
-      await testRules({ [alert]: { groups: [{ name: "tested", rules: [rule] }], tests } });
+describe("the alerts for conditions", () => {
+  const objects = CONDITION_CASES.map(({ kind = "QuorateCluster", conditions }, at) => ({
+    apiVersion: "quorate.io/v1alpha1",
+    kind,
+    metadata: { namespace: "data", name: `case-${at}` },
+    spec: kind === "QuorateBackupStore" ? {} : { clusterRef: { name: "kv" } },
+    status: {
+      conditions: conditions.map((text) => {
+        const [type, status, reason] = text.split(" ");
+        return { type, status, reason };
+      }),
+    },
+  }));
+  const during = (isThere: (minute: number) => boolean): Promise<Scrapes> =>
+    scrapesOf(45, (metrics, minute) => {
+      metrics.watched = ({ kind }) =>
+        objects.filter((each) => each.kind === kind && isThere(minute));
     });
 
-  it("use only metrics that the operator exports", async () => {
-    const exported = (await new Metrics("1.2.3").registry.getMetricsAsJSON()).map(
-      ({ name }) => name,
+  it("fire for what waits for a person, and resolve when the resource is gone", async () => {
+    const alerts = CONDITION_CASES.flatMap(({ kind, fires }, at) =>
+      fires.map((labels) => ({
+        ...labels,
+        namespace: "data",
+        ...(kind === undefined
+          ? { quorate_io_cluster: `case-${at}` }
+          : { kind, name: `case-${at}` }),
+        ...(kind === undefined || kind === "QuorateBackupStore"
+          ? {}
+          : { quorate_io_cluster: "kv" }),
+      })),
     );
-    const asked = rules.flatMap(({ expr }) => expr.match(/quorate_operator_\w+/g) ?? []);
-    assert.deepEqual(
-      asked.filter((name) => !exported.includes(name)),
-      [],
+    await expectAlerts(await during((minute) => minute <= 35), { 35: alerts, 41: [] });
+  });
+
+  it("stay quiet for what lasts only a few minutes, except for a lost quorum", async () => {
+    const at = CONDITION_CASES.findIndex(({ conditions }) =>
+      conditions.includes("QuorumLost True Suspected"),
     );
-    assert.ok(asked.length >= 5);
+    const lost = {
+      alertname: "QuorateQuorumLost",
+      namespace: "data",
+      quorate_io_cluster: `case-${at}`,
+    };
+    await expectAlerts(await during((minute) => minute <= 3), {
+      3: [lost],
+      10: [],
+      15: [],
+      30: [],
+    });
+  });
+});
+
+describe("with the real operator in a modeled Kubernetes, Prometheus reports", () => {
+  const alert = (alertname: string, labels: Labels = {}): Labels => ({
+    alertname,
+    namespace: NAMESPACE,
+    quorate_io_cluster: "kv",
+    ...labels,
+  });
+
+  /** Scrapes two replicas for 45 minutes. Each of `changes` is made after the scrape of its minute. */
+  async function history(
+    changes: Readonly<Record<number, (operators: Replicas) => unknown>>,
+  ): Promise<Scrapes> {
+    await using operators = await Replicas.start();
+    operators.sandbox.create();
+    const scrapes: string[][] = [];
+    for (let minute = 0; minute <= 45; minute++) {
+      scrapes.push(await operators.scrape());
+      await changes[minute]?.(operators);
+      await operators.sandbox.time.run(MINUTE);
+    }
+    return scrapes;
+  }
+
+  it("nothing for a new cluster, which then hibernates", async () => {
+    const scrapes = await history({ 8: ({ sandbox }) => sandbox.edit({ replicas: 0 }) });
+    await expectAlerts(scrapes, { 2: [], 8: [], 20: [], 45: [] });
+  });
+
+  it("nothing for a cluster that is paused with work left", async () => {
+    const scrapes = await history({
+      5: ({ sandbox }) => sandbox.edit({ paused: true, replicas: 5 }),
+    });
+    assert.match(scrapes[45]?.[0] ?? "", /condition="Ready",status="False"/);
+    await expectAlerts(scrapes, { 45: [] });
+  });
+
+  it("members that differ, also while the operator's leader changes", async () => {
+    const scrapes = await history({
+      5: ({ sandbox }) => {
+        sandbox.world.odd.add(idOf(sandbox, "kv-2"));
+        sandbox.clockAheadMs = 24 * 60 * MINUTE;
+      },
+      20: (operators) => operators.stopLeader(),
+    });
+    const differ = alert("QuorateMembersDiffer");
+    const stalled = alert("QuorateClusterStalled", { reason: "MembersDiffer" });
+    // No replica answers for two minutes.
+    await expectAlerts(scrapes.with(21, []).with(22, []), {
+      5: [],
+      7: [differ],
+      22: [differ, stalled],
+      23: [differ, stalled],
+      45: [differ, stalled, alert("QuorateClusterNotReady")],
+    });
+  });
+
+  it("a lost quorum, until the members are back", async () => {
+    const scrapes = await history({
+      3: ({ sandbox }) => sandbox.world.cut.add("kv-1").add("kv-2"),
+      37: ({ sandbox }) => sandbox.world.cut.clear(),
+    });
+    const lost = alert("QuorateQuorumLost");
+    await expectAlerts(scrapes, {
+      7: [],
+      11: [lost],
+      37: [lost, alert("QuorateClusterNotReady")],
+      45: [],
+    });
+  });
+
+  it("a task that has failed, a user without a cluster, and a store without its Secret", async () => {
+    const scrapes = await history({
+      5: (operators) => {
+        operators.sandbox.task("lead", { moveLeader: { to: "kv-7" } });
+        operators.create(QUORATE_USER, "app", { clusterRef: { name: "typo" } });
+        createStore(operators.sandbox);
+      },
+    });
+    const store = { kind: "QuorateBackupStore", name: "s3", reason: "SecretNotFound" };
+    await expectAlerts(scrapes, {
+      45: [
+        alert("QuorateResourceStalled", { kind: "QuorateTask", name: "lead", reason: "Failed" }),
+        alert("QuorateResourceNotReady", {
+          kind: "QuorateUser",
+          name: "app",
+          quorate_io_cluster: "typo",
+        }),
+        { alertname: "QuorateResourceStalled", namespace: NAMESPACE, ...store },
+      ],
+    });
+  });
+});
+
+describe("the alerts for backups", () => {
+  const HOUR = 3_600;
+  const WELL_KEPT = {
+    lastSuccessSeconds: 0,
+    healthy: true,
+    archived: true,
+    hasLeftHistoryBehind: false,
+  };
+  const kv = { namespace: "data", quorate_io_cluster: "kv" };
+
+  for (const [alertname, trouble] of [
+    ["QuorateBackupUnhealthy", { healthy: false }],
+    ["QuorateArchiveUnhealthy", { archived: false }],
+    ["QuorateHistoryLeftBehind", { hasLeftHistoryBehind: true }],
+  ] as const)
+    it(`${alertname} fires only for the cluster that has the problem`, async () => {
+      const scrapes = await scrapesOf(30, ({ backups }, minute) => {
+        backups.cluster(KV, { ...WELL_KEPT, ...(minute > 5 ? trouble : {}) });
+        for (const key of OTHERS)
+          backups.cluster(key, { ...WELL_KEPT, ...(minute > 5 ? {} : trouble) });
+      });
+      await expectAlerts(scrapes, { 30: [{ alertname, ...kv }] });
+    });
+
+  it("QuorateBackupUnhealthy waits 15 minutes", async () => {
+    const scrapes = await scrapesOf(30, ({ backups }, minute) =>
+      backups.cluster(KV, { ...WELL_KEPT, healthy: minute <= 20 }),
+    );
+    await expectAlerts(scrapes, { 30: [] });
+  });
+
+  it("QuorateBackupOld fires only for the schedule that has missed three backups", async () => {
+    const scrapes = await scrapesOf(60, ({ backups }, minute) => {
+      const set = (namespace: string, name: string, last: number, interval: number | null): void =>
+        backups.schedule(
+          { namespace, name },
+          { cluster: "kv", lastSuccessSeconds: last, intervalSeconds: interval },
+        );
+      set("data", "often", 0, HOUR / 6);
+      set("other", "often", 60 * minute, HOUR / 6);
+      set("data", "daily", 0, 24 * HOUR);
+      set("data", "suspended", 0, null);
+    });
+    await expectAlerts(scrapes, {
+      60: [{ alertname: "QuorateBackupOld", schedule: "often", ...kv }],
+    });
+  });
+
+  it("keep the label cluster, on the metrics and on the alerts", async () => {
+    const scrapes = await scrapesOf(20, ({ backups }) =>
+      backups.cluster(KV, { ...WELL_KEPT, healthy: false }),
+    );
+    const expression = (expr: string): ExpressionTest => ({
+      expr: `group by (cluster) (${expr})`,
+      eval_time: "20m",
+      exp_samples: [{ labels: '{cluster="kv"}', value: 1 }],
+    });
+    const test: RuleTest = {
+      interval: "1m",
+      input_series: ingested(scrapes, { target: {} }, operator),
+      promql_expr_test: [
+        "quorate_operator_cluster_backup_healthy",
+        'ALERTS{alertstate="firing"}',
+      ].map(expression),
+    };
+    await testRules({ kept: { groups: chartRules(), tests: [test] } });
+  });
+});
+
+describe("the operator's alerts", () => {
+  it("use only metrics that the operator exports, and select only by their labels", () => {
+    const { registry } = new Metrics("1.2.3");
+    const queries = readRules(OPERATOR_ALERTS_FILE).flatMap(({ expr }) => [
+      ...expr.matchAll(/(quorate_operator_\w+)(\{.*?\})?/g),
+    ]);
+    assert.ok(queries.length >= 20);
+    for (const [query, name = "", matchers = ""] of queries) {
+      const metric = registry.getSingleMetric(name);
+      assert.ok(metric !== undefined, query);
+      const labelNames = Reflect.get(metric, "labelNames") as readonly string[];
+      for (const [, label = ""] of matchers.matchAll(/(\w+)(?:=|=~|!~)"/g))
+        assert.ok(labelNames.includes(label), `${label} in ${query}`);
+    }
   });
 });
 

@@ -56,6 +56,7 @@ const LARGEST_PREFIX = "The largest prefix is /registry/events/ with 3GiB. ";
 const PUT = { grpc_service: "etcdserverpb.KV", grpc_method: "Put" };
 const UP = { 'up{instance="a"}': "1x60", 'up{instance="b"}': "1x60", 'up{instance="c"}': "1x60" };
 const HANDLING = "grpc_server_handling_seconds";
+const DURATIONS = "etcd_server_request_duration_seconds";
 const CALL = (method: string): string =>
   `grpc_type="unary", grpc_service="etcdserverpb.KV", grpc_method="${method}"`;
 
@@ -256,6 +257,30 @@ const REQUESTS: readonly AlertCase[] = [
       ...buckets(HANDLING, CALL("Put"), 0.05, 0.1),
       ...buckets(HANDLING, CALL("Campaign"), 5, 10),
     },
+    labels: { ...A, ...PUT },
+  },
+  {
+    alert: "QuorateGRPCRequestsSlow",
+    severities: CRITICAL,
+    at: "20m",
+    fires: buckets(DURATIONS, 'type="Put", success="true"', 0.128, 0.256),
+    quiet: {
+      ...buckets(DURATIONS, 'type="Put", success="true"', 0.064, 0.128),
+      ...buckets(DURATIONS, 'type="Compaction", success="true"', 1.024, 2.048),
+    },
+    labels: { ...A, type: "Put" },
+  },
+  {
+    // A member that has both histograms raises one alert.
+    alert: "QuorateGRPCRequestsSlow",
+    severities: CRITICAL,
+    at: "20m",
+    fires: {
+      ...buckets(HANDLING, CALL("Put"), 0.1, 0.25),
+      [`${HANDLING}_count{instance="a", ${CALL("Put")}}`]: "0+100x60",
+      ...buckets(DURATIONS, 'type="Put", success="true"', 0.128, 0.256),
+    },
+    quiet: {},
     labels: { ...A, ...PUT },
   },
   {

@@ -2,14 +2,15 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { ALERTS_MANIFEST, renderAlertsManifest } from "../../../../operator/alerts-manifest.ts";
+import { alertManifests } from "../../../../operator/alerts-manifest.ts";
 import { clusterRules } from "../../../../operator/alerts/alerts.ts";
 import { ROOT } from "../../../support/scan.ts";
 
 describe("the list of alerts", () => {
-  it(`is what ${ALERTS_MANIFEST} has; if not, run \`npm run generate\``, () => {
-    assert.equal(readFileSync(join(ROOT, ALERTS_MANIFEST), "utf8"), renderAlertsManifest());
-  });
+  for (const [path, text] of alertManifests())
+    it(`is what ${path} has; if not, run \`npm run generate\``, () => {
+      assert.equal(readFileSync(join(ROOT, path), "utf8"), text);
+    });
 
   it("gives a cluster only rules that select its own pods", () => {
     const pods = 'pod="own"';

@@ -106,7 +106,8 @@ describe("the backup controllers", () => {
       const text = await sandbox.registry.getSingleMetricAsString(`quorate_operator_${name}`);
       return text.split("\n").filter((line) => line !== "" && !line.startsWith("#"));
     };
-    const series = 'schedule_interval_seconds{namespace="data",schedule="kv",cluster="kv"}';
+    const series =
+      'schedule_interval_seconds{namespace="data",schedule="kv",cluster="kv",quorate_io_cluster="kv"}';
     const interval = await gauge("schedule_interval_seconds");
     assert.deepEqual(interval, [`quorate_operator_${series} ${6 * 3_600}`]);
     const [success = ""] = await gauge("schedule_last_success_timestamp_seconds");

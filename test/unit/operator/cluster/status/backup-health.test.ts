@@ -15,7 +15,9 @@ import { NAMESPACE } from "../../../../model/operator/world.ts";
 /** Value of the only series; null if there is none. */
 async function gauge({ registry }: Sandbox, name: string): Promise<number | null> {
   const text = await registry.getSingleMetricAsString(`quorate_operator_${name}`);
-  const line = text.split("\n").find((each) => each.includes('{namespace="data",cluster="kv"}'));
+  const line = text
+    .split("\n")
+    .find((each) => each.includes('{namespace="data",cluster="kv",quorate_io_cluster="kv"}'));
   return line === undefined ? null : Number(line.split(" ").at(-1));
 }
 
