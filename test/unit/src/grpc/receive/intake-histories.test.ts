@@ -1,3 +1,4 @@
+// @slow
 /** Random histories of clients that obey flow control, but send slowly, pause, compress, and cancel. */
 import assert from "node:assert/strict";
 import { it, mock } from "node:test";
