@@ -251,8 +251,9 @@ export class Reader {
         const { main, sub } = unloaded[count] as Version;
         bytes += Math.max(values.sizeOf(main, sub), assumedBytes);
       }
-      for (const record of await this.records(unloaded.splice(0, count)))
-        selection.addLoaded(record);
+      const versions = unloaded.splice(0, count);
+      for (const [at, record] of (await this.records(versions)).entries())
+        selection.addLoaded(versions[at] as Version, record);
       rows.setSortBytes(selection.bytes);
       if (unloaded.length > 0) await collector.turn();
     }

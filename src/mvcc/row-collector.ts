@@ -99,7 +99,7 @@ export class RowCollector implements RowTarget {
     const rows = this.#rows;
     if (this.#isBuiltFromIndex) {
       rows.copy(rows.addRow(), encodeRecord({ key, create, mod: main, version, lease: 0n }, EMPTY));
-    } else if (record !== null) {
+    } else if (record !== null && (this.#keysOnly || !rows.isFull)) {
       rows.copy(rows.addRow(), this.#keysOnly ? withoutValue(record) : record);
     } else {
       const isMissing = !this.#addUncached(main, sub);

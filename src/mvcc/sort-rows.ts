@@ -133,11 +133,14 @@ export class Selection implements RowTarget {
     }
   }
 
-  /** Adds a row of a sort by value. Its record has all that the result needs. */
-  addLoaded(record: Uint8Array): void {
+  /** Adds a row of a sort by value. It keeps its revision, so that its record can be read again. */
+  addLoaded({ key, main, sub }: Version, record: Uint8Array): void {
     const row = this.#spare;
     row.source = { record, value: valueOf(record) };
     if (!this.#offerSpare()) return;
+    row.key = key;
+    row.main = main;
+    row.sub = sub;
     // The loaded record may be a small part of a large buffer.
     const copy = Buffer.from(record);
     row.source = { record: copy, value: valueOf(copy) };

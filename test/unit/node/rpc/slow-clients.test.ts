@@ -6,7 +6,12 @@ import { request } from "node:http";
 import { connect } from "node:http2";
 import { after, before, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { decodeRangeResponse, rangeRequest } from "../../../../src/api/gen/kv.ts";
+import {
+  decodeRangeResponse,
+  rangeRequest,
+  SortOrder,
+  SortTarget,
+} from "../../../../src/api/gen/kv.ts";
 import { KV } from "../../../../src/api/gen/methods.ts";
 import { MESSAGE_PREFIX_BYTES } from "../../../../src/grpc/frame.ts";
 import { AuthMember } from "../../../support/auth/auth-member.ts";
@@ -18,6 +23,7 @@ const MIB = 1024 * 1024;
 const LARGE_KEYS = 12_000;
 const STEP_BYTES = 64 * 1024;
 const STEP_MS = 200;
+const BY_VALUE = { sortOrder: SortOrder.descend, sortTarget: SortTarget.value };
 
 let member;
 let client;
@@ -104,17 +110,21 @@ after(async () => {
   await member.stop();
 });
 
-it("slow readers of values keep so little that they do not wait for each other, nor others for them", async (t) => {
-  const readers = [0, 1, 2, 3].map((host) => readSlowly(t, host, prefix("large")));
-  await until("all lists flow", 60_000, () => readers.every(({ bytes }) => bytes > 0));
-  assert.equal((await client.call("KV/Range", prefix("medium"), 60_000)).kvs.length, 3_000);
-  for (const { bytes } of readers) assert.ok(bytes < 3 * MIB, `${bytes} bytes came first`);
-  for (const rows of await Promise.all(readers.map((reader) => reader.finish()))) {
-    assert.equal(rows.length, LARGE_KEYS);
-    for (const { key, value } of rows) assert.ok(valueOf(key).equals(value));
-  }
-  await assertAllFree();
-});
+for (const [order, sorting] of Object.entries({ keys: {}, values: BY_VALUE })) {
+  it(`slow readers of values in the order of ${order} keep so little that they do not wait for each other, nor others for them`, async (t) => {
+    const readers = [0, 1, 2, 3].map((host) =>
+      readSlowly(t, host, { ...prefix("large"), ...sorting }),
+    );
+    await until("all lists flow", 60_000, () => readers.every(({ bytes }) => bytes > 0));
+    assert.equal((await client.call("KV/Range", prefix("medium"), 60_000)).kvs.length, 3_000);
+    for (const { bytes } of readers) assert.ok(bytes < 3 * MIB, `${bytes} bytes came first`);
+    for (const rows of await Promise.all(readers.map((reader) => reader.finish()))) {
+      assert.equal(rows.length, LARGE_KEYS);
+      for (const { key, value } of rows) assert.ok(valueOf(key).equals(value));
+    }
+    await assertAllFree();
+  });
+}
 
 it("a light client's list and large answer pass a slow reader that has the whole budget", async (t) => {
   const reader = readSlowly(t, 0, { ...prefix("keys"), keysOnly: true });

@@ -1,11 +1,13 @@
 /** Sorted ranges over more keys than one step of a walk visits. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import * as fc from "fast-check";
 import { plainQuery, type RangeQuery } from "../../../../src/mvcc/range.ts";
 import { keyOf } from "../../../../src/mvcc/record.ts";
 import { RowFields, RowsReleased } from "../../../../src/mvcc/row-fields.ts";
 import { Leaf } from "../../../../src/mvcc/tree-node.ts";
 import { bytes, Fixture, k } from "../../../support/fixtures/mvcc.ts";
+import "../../../support/seed.ts";
 
 const KEYS = 5_000;
 const REVISIONS = 7;
@@ -53,6 +55,37 @@ it("a sorted range equals a stable sort of all rows, although the index changes 
         assert.deepEqual([outcome.count, outcome.more], [KEYS, limit > 0]);
       }
     }
+});
+
+it("a range has the same bytes however few of its values it may keep in memory", async () => {
+  const fixture = await filled();
+  const read = async (query, keptBytesMax, meanwhile) => {
+    const rows = new RowFields(undefined, Infinity, undefined, keptBytesMax);
+    await fixture.store.rangeInto(query, rows);
+    await meanwhile();
+    const parts = [];
+    while (!rows.areAllTaken) parts.push(await rows.take());
+    return Buffer.concat(parts);
+  };
+  const queries = fc.record({
+    sortTarget: fc.constantFrom("key", "create", "mod", "version", "value"),
+    sortOrder: fc.constantFrom("none", "ascend", "descend"),
+    limit: fc.constantFrom(0, 5, 100, 1_500),
+    keysOnly: fc.boolean(),
+  });
+  const keptBytes = fc.constantFrom(0, 10_000, 300_000);
+  const changed = fc.array(fc.nat(KEYS - 1), { maxLength: 20 });
+  await fc.assert(
+    fc.asyncProperty(queries, keptBytes, changed, async (fields, keptBytesMax, places) => {
+      const change = () => places.map((at) => fixture.put(ROWS[at].key));
+      change();
+      const query = sortedBy({ ...fields, revision: fixture.store.revision });
+      const sparing = await read(query, keptBytesMax, () => (change(), fixture.buffer.drain()));
+      assert.ok(sparing.equals(await read(query, Infinity, () => {})));
+    }),
+    { numRuns: 25 },
+  );
+  assert.equal(fixture.store.pinCount, 0);
 });
 
 it("a range with a limit copies few keys, even if each row is better than the one before", async ({
