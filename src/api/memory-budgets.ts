@@ -44,7 +44,8 @@ const MIB = 1024 * 1024;
 export const ACCOUNTS: Readonly<Record<AccountName, Budget>> = {
   requests: {
     label: "requests",
-    holds: "requests that are arriving, or that wait for their turn",
+    holds:
+      "requests that are arriving, or that wait for their turn. A large one reserves its whole size",
     bytesOf: (sizes) => sizes.incompleteRequestBytes,
     size: "half of the memory beyond 128 MiB, up to 256 MiB",
     whenFull:

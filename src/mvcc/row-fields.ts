@@ -74,7 +74,7 @@ export class RowFields {
   /** The tag of each row, or 0 if it keeps its first byte. Null unless `setTag` has changed one. */
   #tags: Uint8Array | null = null;
 
-  /** `onHeld` is called with each change of `heldBytes`. `heldBytesMax` is for `throwIfTooLarge`, and `keptBytesMax` for `isFull`. */
+  /** `onHeld` gets each change of `heldBytes`. `heldBytesMax` is for `throwIfTooLarge`, and `keptBytesMax` for `isFull`. */
   constructor(
     onHeld: (bytes: number) => void = () => {},
     heldBytesMax: number = Infinity,

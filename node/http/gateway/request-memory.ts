@@ -1,7 +1,7 @@
 /**
- * Counts the memory of one request to the gateway in the accounts that gRPC uses too. It counts in `requests` while it arrives and
- * waits. A large unary request is read only once its whole body has room there, so that every upload that continues can finish.
- * It needs room in `calls` only when it is complete, because that account would otherwise be full of slow uploads.
+ * Counts the memory of one request to the gateway in the accounts that gRPC uses too. It counts in `requests` while it arrives
+ * and waits. A large unary request is read only once its whole body has room there, so that every upload can finish. It needs
+ * room in `calls` only when it is complete, because that account would otherwise be full of slow uploads.
  */
 import { API_ERRORS, toError } from "../../../src/api/api-errors.ts";
 import type { Caller } from "../../../src/base/fair-queue.ts";

@@ -24,7 +24,7 @@ export function messageBytesOf({ unsent }: Accounts, hasBackpressure: boolean): 
   return Math.max(MESSAGE_BYTES_MIN, hasBackpressure ? 0 : unsent.freeBytes / 32);
 }
 
-/** How many bytes of rows a range stream may read ahead at a time. Lists in progress leave less, since they use the same memory. */
+/** How many bytes of rows a range stream may read ahead at a time. Lists in progress reduce it. */
 export function aheadBytesOf(readAhead: ConnectionShare, { responses }: Accounts): number {
   return Math.max(0, Math.min(AHEAD_BYTES_MAX, readAhead.spareBytes - responses.bytes / 4));
 }

@@ -29,8 +29,9 @@ describe("the budget for unsent responses", () => {
 
   it("gives a third to one connection and half to one client, and the same of the rest to the next", () => {
     const budget = new MemoryAccount(BUDGET_BYTES);
+    let port = 0;
     const open = (user: string): UnsentShare =>
-      new UnsentShare(budget, { remoteAddress: "127.0.0.1:1", user }, new PassThrough());
+      new UnsentShare(budget, { remoteAddress: `127.0.0.1:${++port}`, user }, new PassThrough());
     const heavy = Array.from({ length: 50 }, () => open("heavy"));
     assert.equal(heavy.map(fill)[0], BUDGET_BYTES / 3);
     assert.equal(budget.bytes, BUDGET_BYTES / 2);
