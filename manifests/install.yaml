@@ -1,6 +1,6 @@
 # Generated from charts/quorate-operator by `npm run generate`.
 # No image is published under the default name, and none is pulled: replace it as docs/kubernetes.md shows.
-# Checksum of the templates: 396515acffad319e
+# Checksum of the templates: 53688d350e83ac34
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -4895,86 +4895,65 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       containers:
-        - {
-            name: operator,
-            command: [ quorate-operator ],
-            args:
-              [
-                --leader-election-lease-duration=15s,
-                --leader-election-renew-deadline=10s,
-                --leader-election-retry-period=2s,
-                --metrics-port=8080,
-                --log-level=info
-              ],
-            env:
-              [
-                {
-                    name: POD_NAME,
-                    valueFrom:
-                      {
-                        fieldRef:
-                          {
-                            apiVersion: v1,
-                            fieldPath: metadata.name
-                          }
-                      }
-                  },
-                {
-                    name: POD_NAMESPACE,
-                    valueFrom:
-                      {
-                        fieldRef:
-                          {
-                            apiVersion: v1,
-                            fieldPath: metadata.namespace
-                          }
-                      }
-                  },
-                {
-                    name: OPERATOR_IMAGE,
-                    value: ghcr.io/quorate/quorate:0.6.0
-                  }
-              ],
-            ports:
-              [
-                {
-                    name: metrics,
-                    containerPort: 8080,
-                    protocol: TCP
-                  }
-              ],
-            startupProbe:
-              {
-                httpGet: { path: /livez, port: metrics },
-                periodSeconds: 1,
-                failureThreshold: 60
-              },
-            livenessProbe:
-              {
-                httpGet: { path: /livez, port: metrics },
-                periodSeconds: 10,
-                timeoutSeconds: 5,
-                failureThreshold: 6
-              },
-            readinessProbe:
-              {
-                httpGet: { path: /readyz, port: metrics },
-                periodSeconds: 5,
-                timeoutSeconds: 5
-              },
-            securityContext:
-              {
-                allowPrivilegeEscalation: false,
-                capabilities: { drop: [ ALL ] },
-                readOnlyRootFilesystem: true
-              },
-            resources:
-              {
-                limits: { memory: 1Gi },
-                requests: { cpu: 50m, memory: 256Mi }
-              },
-            image: ghcr.io/quorate/quorate:0.6.0, imagePullPolicy: Never
-          }
+        - name: operator
+          image: ghcr.io/quorate/quorate:0.6.0
+          imagePullPolicy: Never
+          command:
+            - quorate-operator
+          args:
+            - --leader-election-lease-duration=15s
+            - --leader-election-renew-deadline=10s
+            - --leader-election-retry-period=2s
+            - --metrics-port=8080
+            - --log-level=info
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  apiVersion: v1
+                  fieldPath: metadata.name
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef:
+                  apiVersion: v1
+                  fieldPath: metadata.namespace
+            - name: OPERATOR_IMAGE
+              value: ghcr.io/quorate/quorate:0.6.0
+          ports:
+            - name: metrics
+              containerPort: 8080
+              protocol: TCP
+          startupProbe:
+            httpGet:
+              path: /livez
+              port: metrics
+            periodSeconds: 1
+            failureThreshold: 60
+          livenessProbe:
+            httpGet:
+              path: /livez
+              port: metrics
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: metrics
+            periodSeconds: 5
+            timeoutSeconds: 5
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+                - ALL
+            readOnlyRootFilesystem: true
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 50m
+              memory: 256Mi
       terminationGracePeriodSeconds: 30
       topologySpreadConstraints:
         - maxSkew: 1

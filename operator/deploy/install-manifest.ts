@@ -8,7 +8,7 @@
 import { createHash } from "node:crypto";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { Document, isMap, parse, parseAllDocuments, stringify } from "yaml";
+import { parse, parseAllDocuments, stringify } from "yaml";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { DEFAULT_REPOSITORY } from "../runtime/config.ts";
 import { RULE_SETS } from "./chart-files.ts";
@@ -25,10 +25,6 @@ const UNPUBLISHED_COMMENT = /^ *# No image is published under the default name.*
 const HEADER_COMMENT = `# Generated from charts/quorate-operator by \`npm run generate\`.
 # No image is published under the default name, and none is pulled: replace it as docs/kubernetes.md shows.
 `;
-/** The end of the line with the operator's image. */
-const PULL_POLICY_NEVER = ", imagePullPolicy: Never";
-/** A flow collection that is longer than this has each entry on a line of its own. */
-const FLOW_COLUMNS = 40;
 const CRD = "CustomResourceDefinition";
 /** What templates/rbac.yaml gives each role with the default values. test/conformance/chart.test.ts compares it with helm. */
 const RULES_BY_ROLE: Readonly<Record<string, readonly object[]>> = {
@@ -87,41 +83,11 @@ function objectsOf(text: string): ManifestObject[] {
 
 function format(root: string, objects: readonly ManifestObject[]): string {
   const documents = objects.map((object) => {
-    if (object.kind === "Deployment") return formatDeployment(object);
     // helm sorts the keys of what it copies.
     const sortMapEntries = object.kind === CRD;
     return stringify(object, { aliasDuplicateObjects: false, lineWidth: 0, sortMapEntries });
   });
   return HEADER_COMMENT + checksumLine(root) + documents.join("---\n");
-}
-
-/**
- * Formats the Deployment so that its container ends like this:
- *
- * ```yaml
- *   image: REPOSITORY:VERSION, imagePullPolicy: Never
- * }
- * ```
- *
- * The manuals of earlier releases tell users to replace everything from the default image name to the end of that line. With the
- * policy on the same line, they remove it too. Otherwise it would keep their own image from being pulled.
- */
-function formatDeployment(deployment: ManifestObject): string {
-  const document = new Document(deployment, { aliasDuplicateObjects: false });
-  const container = document.getIn(["spec", "template", "spec", "containers", 0]);
-  if (!isMap(container)) throw new Error("the operator's Deployment has no container");
-  // Only flow style (`{ a: 1, b: 2 }`) allows two entries on one line, and it separates entries with commas. The two entries are
-  // moved to the end, where their line needs no final comma, which the user's replacement would remove.
-  for (const key of ["image", "imagePullPolicy"]) {
-    const value = container.get(key);
-    container.delete(key);
-    container.set(key, value);
-  }
-  container.flow = true;
-  // `toString` gives each entry its own line, so the line of the pull policy is then joined to that of the image.
-  return document
-    .toString({ lineWidth: FLOW_COLUMNS })
-    .replace(/,\n +imagePullPolicy: Never$/m, PULL_POLICY_NEVER);
 }
 
 /** Returns the line with a checksum of the chart's handwritten files and of the names of the CRDs. */
@@ -140,7 +106,7 @@ function checksumLine(root: string): string {
 export function withImage(text: string, { name, repository, tag }: Image): string {
   return text
     .replaceAll(UNPUBLISHED_COMMENT, "")
-    .replace(PULL_POLICY_NEVER, ", imagePullPolicy: IfNotPresent")
+    .replace("imagePullPolicy: Never", "imagePullPolicy: IfNotPresent")
     .replaceAll(DEFAULT_IMAGE, name)
     .replace(`repository: ${DEFAULT_REPOSITORY}`, `repository: ${repository}`)
     .replace('tag: ""', `tag: "${tag === QUORATE_VERSION ? "" : tag}"`);

@@ -25,15 +25,6 @@ other namespaces. */ -}}
 {{ if eq .Values.image.repository "ghcr.io/quorate/quorate" }}true{{ end }}
 {{- end }}
 
-{{- /* "true" if the running operator reads OPERATOR_IMAGE from a field, as with the kustomization of 0.3.0, and otherwise empty. When
-Helm takes over, it keeps the fields that the chart does not name, and Kubernetes rejects a variable with two sources. */ -}}
-{{- define "quorate.hasImageFromField" -}}
-{{- $deployment := lookup "apps/v1" "Deployment" .Release.Namespace (include "quorate.fullname" .) | default dict }}
-{{- range dig "spec" "template" "spec" "containers" list $deployment }}
-{{- range .env }}{{ if and (eq .name "OPERATOR_IMAGE") .valueFrom }}true{{ end }}{{ end }}
-{{- end }}
-{{- end }}
-
 {{- define "quorate.pullPolicy" -}}
 {{ .Values.image.pullPolicy | default (include "quorate.isDefaultRepository" . | empty | ternary "IfNotPresent" "Never") }}
 {{- end }}

@@ -51,9 +51,6 @@ spec:
               valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.namespace}}
             - name: OPERATOR_IMAGE
               value: {{ include "quorate.image" . | quote }}
-              {{- if include "quorate.hasImageFromField" . }}
-              valueFrom: null
-              {{- end }}
             {{- if and (include "quorate.isDefaultRepository" .) (ne (include "quorate.pullPolicy" .) "Never") }}
             - name: QUORATE_OPERATOR_PULL_DEFAULT_IMAGE
               value: "true"

@@ -217,17 +217,5 @@ export function describeEnd(end: End): void {
       for (const way of "plain kustomized helm forced plain helm plain".split(" "))
         await assertInstalls(way);
     });
-
-    // The result depends on the clients, so one end is enough.
-    for (const way of end === "oldest" ? ["kustomized", "helm", "helm-4"] : [])
-      it(`${way} can follow the kustomization of 0.3.0`, async () => {
-        await succeed(["sh", "-c", `git archive f4ed1419 manifests | tar -xC ${folder}`], {
-          cwd: ROOT,
-        });
-        await helm("helm", "uninstall", "--ignore-not-found");
-        await kubectl("delete deploy quorate-operator -n quorate-system --ignore-not-found");
-        await kubectl(`apply --server-side --force-conflicts -k ${overlayOf(folder, "old")}`);
-        await assertInstalls(way);
-      });
   });
 }

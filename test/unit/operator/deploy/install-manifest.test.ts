@@ -29,9 +29,4 @@ describe(INSTALL_PATH, () => {
   it("pulls the image of a release or of npm run deploy", () => {
     assert.deepEqual(imagesIn(withImage(MANIFEST, OWN)), [OWN.name, OWN.name, "IfNotPresent"]);
   });
-
-  it("has Kubernetes' default policy after the sed command of earlier manuals", () => {
-    const edited = MANIFEST.replaceAll(/ghcr.io\/quorate\/quorate:.*/g, OWN.name);
-    assert.deepEqual(imagesIn(edited), [OWN.name, OWN.name, undefined]);
-  });
 });
