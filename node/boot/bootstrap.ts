@@ -6,6 +6,7 @@ import { storedMember } from "../../src/api/gen/command.ts";
 import type { DescribeResponse } from "../../src/api/gen/peer.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
+import { isUnsupported } from "../../src/base/releases.ts";
 import { isSameUrl, withoutScheme } from "../../src/base/urls.ts";
 import type { Member } from "../../src/state-machine/members.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -17,6 +18,7 @@ import { TooEarlyError } from "../storage/too-early.ts";
 import { forgottenDataError } from "../admission/forgotten.ts";
 import { describePeer } from "../peer/calls.ts";
 import type { PeerDialer } from "../peer/dialer.ts";
+import { unsupportedPeer } from "../peer/handshake.ts";
 import { compareLists, comparePlaces } from "../discovery/same-place.ts";
 
 export interface Bootstrap {
@@ -122,7 +124,9 @@ export type MembershipLookup =
   /** `started` is true if the listed member has run before. A member with an empty disk must not take its place then. */
   | { readonly kind: "found"; readonly bootstrap: Bootstrap; readonly started: boolean }
   /** No member lists this member. `answered` is false if no member has answered at all. `reason` has the result for each URL. */
-  | { readonly kind: "missing"; readonly answered: boolean; readonly reason: string };
+  | { readonly kind: "missing"; readonly answered: boolean; readonly reason: string }
+  /** The cluster has a member of a release with which this one does not work. */
+  | { readonly kind: "unsupported"; readonly reason: string };
 
 /**
  * Finds the entry of this member, by its peer URLs, in the member list of the running cluster. Rejects if that member has run
@@ -190,6 +194,7 @@ async function awaitMembership(
   for (let attempt = 1; attempt <= attempts; attempt++) {
     const lookup = await findMembership(search, dial);
     if (lookup.kind === "found") return lookup;
+    if (lookup.kind === "unsupported") throw new QuorateError("configuration", lookup.reason);
     if (lookup.reason !== lastReason)
       logger.warn({ reason: lookup.reason }, "not a member of the cluster yet, will retry");
     lastReason = lookup.reason;
@@ -225,6 +230,11 @@ export async function findMembership(
       reasons.push(`${url} belongs to cluster ${described.clusterId.toString(16)}`);
       continue;
     }
+    if (isUnsupported(described.version))
+      return {
+        kind: "unsupported",
+        reason: unsupportedPeer(described.memberId, described.version),
+      };
     const self = await findSelf(described.members, [...own], urls);
     if (self === undefined) {
       reasons.push(`${url} does not list the peer URLs of this member`);

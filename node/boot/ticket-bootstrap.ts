@@ -53,7 +53,7 @@ async function createCluster(
     dial,
   );
   // Any member that answers belongs to a cluster, even if its member list does not have this member.
-  const hasCluster = lookup.kind === "found" || lookup.answered;
+  const hasCluster = lookup.kind !== "missing" || lookup.answered;
   if (hasCluster) {
     return refused(
       "the ticket would create a cluster, but one exists already at its initialCluster",
@@ -89,7 +89,7 @@ async function join(
     { urls: urls.others, own: new Set(urls.own), clusterId: wantedClusterId },
     dial,
   );
-  if (lookup.kind === "missing") return { kind: "waiting", refused: false, reason: lookup.reason };
+  if (lookup.kind !== "found") return { kind: "waiting", refused: false, reason: lookup.reason };
   if (lookup.started) {
     const id = lookup.bootstrap.identity.memberId.toString(16);
     return refused(

@@ -1,12 +1,13 @@
 /** The handshake that begins each stream between members. */
 import { handshake } from "../../src/api/gen/peer.ts";
 import type { Handshake } from "../../src/api/gen/peer.ts";
+import { isUnsupported, OLDEST_SUPPORTED } from "../../src/base/releases.ts";
 import type { Identity } from "../storage/data-dir.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { ETCD_VERSION, QUORATE_VERSION } from "../runtime/version.ts";
 
-/** The versions of the peer protocol that this release speaks, both inclusive. src/base/releases.ts says what each one adds. */
-export const PROTOCOL_MIN = 1;
+/** The versions of the peer protocol that this release speaks, both inclusive. */
+export const PROTOCOL_MIN = 5;
 export const PROTOCOL_MAX = 5;
 
 /** A member that a peer rejects with this text stops. Members of all versions compare the text, so it must not change. */
@@ -62,6 +63,7 @@ export function refusalOf(
   }
   if (theirs.from === self.memberId) return "it has the ID of this member";
   if (isRemoved(theirs.from as MemberId)) return REMOVED_REFUSAL;
+  if (isUnsupported(theirs.version)) return unsupportedPeer(theirs.from, theirs.version);
   const protocolMin = Math.max(PROTOCOL_MIN, protocolNeeded);
   if (theirs.protocolMin > PROTOCOL_MAX || theirs.protocolMax < protocolMin) {
     const them = `member ${theirs.from.toString(16)} of version ${theirs.version}`;
@@ -69,4 +71,9 @@ export function refusalOf(
     return `${them} speaks peer protocol ${theirs.protocolMin} to ${theirs.protocolMax}, ${us} speaks ${protocolMin} to ${PROTOCOL_MAX}`;
   }
   return "";
+}
+
+/** Says why this member does not work with the member `peer`, which runs an unsupported version. The logs of both show it. */
+export function unsupportedPeer(peer: bigint, version: string): string {
+  return `member ${peer.toString(16)} runs Quorate ${version}, and ${QUORATE_VERSION} works only with ${OLDEST_SUPPORTED} and later: upgrade all members to ${OLDEST_SUPPORTED} first, or stop all members and upgrade them together`;
 }

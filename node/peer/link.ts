@@ -21,6 +21,7 @@ import { Peer } from "../../src/api/gen/methods.ts";
 import { DecodeError } from "../../src/api/reader.ts";
 import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
 import type { Logger } from "../../src/base/ports.ts";
+import { isUnsupported } from "../../src/base/releases.ts";
 import { isSameUrl } from "../../src/base/urls.ts";
 import { ClientStream } from "../../src/grpc/client-stream.ts";
 import type { Message } from "../../src/raft/message.ts";
@@ -38,7 +39,7 @@ import {
   targetOf,
 } from "./dialer.ts";
 import { exponentialBounds, Histogram } from "../stats/histogram.ts";
-import { REMOVED_REFUSAL } from "./handshake.ts";
+import { REMOVED_REFUSAL, unsupportedPeer } from "./handshake.ts";
 
 const BACKOFF: Backoff = { firstMs: RETRY_FIRST_MS, longestMs: RETRY_MAX_MS };
 
@@ -214,7 +215,7 @@ export class Link {
 
   /** Queues a message until `flush`. */
   send(message: Message): void {
-    if (this.#stream === null) {
+    if (this.#stream === null || this.#refusal !== "") {
       this.#reportLoss();
       return;
     }
@@ -417,7 +418,7 @@ export class Link {
     this.isGone = false;
     this.roundTrips.observe((performance.now() - this.#probedAtMs) / 1000);
     if (answer.handshake !== null) this.#events.onAnswer(this.peer, answer.handshake);
-    const refusal = answer.handshake?.refusal ?? "";
+    const refusal = answer.handshake === null ? "" : refusalIn(answer.handshake);
     if (refusal === "") this.#onAccepted(answer.handshake);
     else this.#onRejected(refusal);
   }
@@ -485,6 +486,13 @@ export class Link {
     this.#pending = [];
     this.#events.onUnreachable(this.peer);
   }
+}
+
+/** Returns why a link cannot be used after this answer, or "". A peer of an unsupported release may itself accept the link. */
+function refusalIn({ from, version, refusal }: Handshake): string {
+  return isUnsupported(version) && refusal !== REMOVED_REFUSAL
+    ? unsupportedPeer(from, version)
+    : refusal;
 }
 
 function isTls(url: string): boolean {

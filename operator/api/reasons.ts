@@ -171,6 +171,10 @@ export const STALLED_REASONS = {
     "Part of the spec cannot be applied, or a repair needs your action.",
     "The message names each part and its remedy.",
   ),
+  UnsupportedVersion: info(
+    "The members run a release before 0.5.0, or the spec of a new cluster names one. The operator renews certificates and takes backups, but it applies no new spec, runs no task, and repairs no member.",
+    "Go back to the previous operator and upgrade the members to 0.5.0 first, or restore a backup into a new cluster.",
+  ),
   PodNotStopped: info(
     "A deleted pod is stuck terminating, usually because its machine is off. Kubernetes does not start a replacement until it is gone.",
     "Tell Kubernetes that the machine is off, or replace the member: the message has the commands.",

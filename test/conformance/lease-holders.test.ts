@@ -1,4 +1,4 @@
-/** Leases, locks and watchers of etcd, of older members, and in cases that take longer. */
+/** Leases, locks and watchers of etcd, and in cases that take longer. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Holders } from "../../src/api/gen/methods.ts";
@@ -7,7 +7,6 @@ import { readLocks } from "../../src/reports/locks.ts";
 import { readWatchers } from "../../src/reports/watchers.ts";
 import { signalTo } from "../support/library-clients.ts";
 import { LeaseUsers, LOOPBACK, SHORT_LEASES, TTL } from "../process/lease-users.ts";
-import { unpackReleasedBuild } from "../support/released-build.ts";
 import { awaitLeader } from "../support/members.ts";
 import { Cluster, type ClusterOptions, type Member } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
@@ -72,28 +71,6 @@ describe("holders", () => {
       );
       assert.match((await users.ctl("watchers")).stderr, /^Note: Could not get watchers from m0/);
     });
-  });
-
-  it("does not blame the former client for a lease that was then renewed through an older member", async () => {
-    const build = unpackReleasedBuild("9eda67a4");
-    await withUsers({ product: "quorate", members: 2 }, async (users) => {
-      const { cluster } = users;
-      const old = await cluster.prepareMember();
-      old.command = build.command;
-      await until("the member is added", 30_000, () =>
-        users.admin.cluster.add([old.peerUrl]).then(Boolean, () => false),
-      );
-      cluster.join(old);
-      await old.awaitHealthy();
-      const first = users.connect([await awaitLeader(cluster)]);
-      const id = await users.renewOnce(first, "moved");
-      first.close();
-      await users.connect([old]).leases.renew(id);
-      const { reason, text } = await users.endOf(id);
-      assert.equal(reason, "unknown");
-      assert.match(text, /older release\. Last renewed/);
-      assert.match((await readLeases(users.admin)).gaps.join(), /^Could not get .* from m2/);
-    }).finally(() => build.remove());
   });
 
   it("finds etcdctl's locks by name after their clients were killed or have hung", async () => {

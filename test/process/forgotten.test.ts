@@ -13,9 +13,8 @@ import { DataDir } from "../../node/storage/data-dir.ts";
 import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { condemnRequest, encodeCondemnRequest } from "../../src/api/gen/peer.ts";
-import { Cluster, commandOf, type Member } from "../support/cluster.ts";
+import type { Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../support/released-build.ts";
 import {
   awaitCaughtUp,
   copyAtOnce,
@@ -152,34 +151,6 @@ describe("a member that has forgotten", () => {
     });
   });
 
-  it(
-    "goes on in a majority with empty disks when a peer of an earlier release returns",
-    { skip: NO_RELEASED_BUILD },
-    async () => {
-      using released = unpackReleasedBuild("743dfa22");
-      await using cluster = await Cluster.prepare({
-        product: "quorate",
-        members: 3,
-        flags: STABLE,
-      });
-      const [returning, majority] = [cluster.member(2), cluster.members.slice(0, 2)];
-      returning.command = released.command;
-      await restartAll(cluster, cluster.members);
-      await withClient(returning, (client) => putMany(client, "only", 20));
-      await Promise.all(cluster.members.map((member) => member.stop("SIGTERM")));
-      for (const member of majority) replaceDisk(member, null);
-      await restartAll(cluster, majority);
-      const written = await withClient(cluster.member(0), (client) => putMany(client, "new", 30));
-      cluster.restart(returning);
-      for (const member of majority)
-        await until("they have met", 90_000, () => member.hasLogged("another history"));
-      for (const member of majority) await member.stop("SIGTERM");
-      await restartAll(cluster, majority);
-      for (const member of majority) assert.deepEqual(await withClient(member, readAll), written);
-      assert.equal(await returning.healthy(), false);
-    },
-  );
-
   it("returns with --unsafe-no-fsync after a power cut that has taken the end of every log", async () => {
     await withMembers(3, ["--unsafe-no-fsync"], async (cluster) => {
       const { members } = cluster;
@@ -198,32 +169,4 @@ describe("a member that has forgotten", () => {
       await Promise.all(members.map((member) => member.awaitHealthy(60_000)));
     });
   });
-
-  it(
-    "is suspended with an empty disk by a peer of an earlier release that appears later",
-    { skip: NO_RELEASED_BUILD },
-    async () => {
-      using released = unpackReleasedBuild("ca9daa4");
-      await using cluster = await Cluster.start({
-        product: "quorate",
-        command: released.command,
-        members: 2,
-        flags: STABLE,
-      });
-      const [peer, wiped] = [cluster.member(0), cluster.member(1)];
-      await until("both have published their client URLs", 60_000, async () => {
-        const list = await withClient(peer, (client) => client.call("Cluster/MemberList", {}));
-        return JSON.stringify(list).includes(wiped.clientUrl);
-      });
-      await withClient(peer, (client) => putMany(client, "k", 1));
-      for (const member of [peer, wiped]) await member.stop("SIGTERM");
-      rmSync(wiped.dataDir, { recursive: true });
-      rmSync(wiped.logFile);
-      wiped.command = commandOf("quorate");
-      cluster.restart(wiped);
-      await until("it runs alone", 90_000, () => wiped.hasLogged("peer is unreachable"));
-      cluster.restart(peer);
-      await awaitSidelined(wiped, SUSPENDED);
-    },
-  );
 });

@@ -7,9 +7,8 @@ import { status } from "@grpc/grpc-js";
 import { commandOf } from "../support/cluster.ts";
 import { Sickness } from "../support/sickness.ts";
 import { run, until } from "../support/tools.ts";
-import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../support/released-build.ts";
-import { awaitState, CALM_THREE, putAt, roles, stall, THREE, watchAt } from "./sick-members.ts";
-import { awaitCaughtUp, idOf, moveLeaderTo, withClient } from "../support/members.ts";
+import { CALM_THREE, putAt, roles, stall, THREE, watchAt } from "./sick-members.ts";
+import { awaitCaughtUp, idOf, withClient } from "../support/members.ts";
 
 const KEY = Buffer.from("k");
 
@@ -84,22 +83,4 @@ it("a member with a slow disk serves watches and large reads itself, from no old
       });
     },
   );
-});
-
-it("the response of a stand-in of 0.3.0 counts too", { skip: NO_RELEASED_BUILD }, async () => {
-  using released = unpackReleasedBuild("f4ed1419");
-  await Sickness.use(CALM_THREE, async (sickness, cluster) => {
-    const [sick, ...others] = cluster.members;
-    for (const member of others) {
-      await member.stop("SIGTERM");
-      member.command = released.command;
-      cluster.restart(member);
-      await awaitState(member, "serving");
-    }
-    await moveLeaderTo(cluster, others[0]);
-    await roles(cluster);
-    await stall(sickness, sick, others[0]);
-    await putAt(sick, "k");
-    await assertNoSnapshot(sick);
-  });
 });

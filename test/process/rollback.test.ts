@@ -1,11 +1,11 @@
-/** Members go from a release to this build and back, and all of them keep the same data. */
+/** Members go from the previous release to this build and back, and all of them keep the same data. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { putRequest } from "../../src/api/gen/kv.ts";
 import { KV } from "../../src/api/gen/methods.ts";
 import { Client, op, toBytes } from "../../src/client/client.ts";
-import { RELEASES } from "../support/releases.ts";
+import { PREVIOUS_RELEASE } from "../support/releases.ts";
 import { PATIENT } from "../support/patient.ts";
 import { until } from "../support/tools.ts";
 import { NO_RELEASED_BUILD } from "../support/released-build.ts";
@@ -61,45 +61,37 @@ async function assertSameData(cluster: UpgradeCluster, root: Client): Promise<vo
   assert.deepEqual(found, [found[0], found[0], found[0]]);
 }
 
-// One cluster can work while another one waits for an election.
-const OPTIONS = { skip: NO_RELEASED_BUILD, concurrency: 2 };
-
-describe("members that go back without a downgrade", OPTIONS, () => {
-  for (const release of RELEASES)
-    it(`to ${release} apply their own log, and what they have missed, like the others`, async () => {
-      await UpgradeCluster.with(release, async (cluster) => {
-        // upgrade.test.ts has the upgrade from the first release. So here that one meets data which this build has created.
-        const isUpgraded = release !== "ca9daa4";
-        if (isUpgraded) await cluster.begin("released", [ADDS_AT_ONCE]);
-        else await cluster.begin("current", ["--store-format=1"]);
-        const first = { endpoints: [cluster.member(0).endpoint], ...PATIENT };
-        await using anybody = new Client(first);
-        await prepare(anybody);
-        await using root = new Client({ ...first, user: ROOT });
-        await using writer = new Client({ ...first, user: WRITER });
-        if (isUpgraded) await upgrade(cluster, root);
-        await until("the cluster version is 3.7", PATIENT.timeoutMs, async () => {
-          return (await root.maintenance.status()).storageVersion === "3.7.0";
-        });
-
-        await writeBy37Rules(root, writer, "in its log");
-        await assertSameData(cluster, root);
-        await cluster.member(2).stop("SIGKILL"); // its store lacks the newest entries
-        await root.kv.get("k"); // waits for a leader
-        await writeBy37Rules(root, writer, "missed");
-        await cluster.restart(2, "released");
-        await assertSameData(cluster, root);
-
-        for (const at of [1, 0]) await cluster.restart(at, "released");
-        await root.kv.put("back", "all");
-        await assertSameData(cluster, root);
-        assert.equal((await root.kv.get("k"))?.text, "missed");
-
-        // What the members have recorded of each other before they went back keeps none of them out.
-        if (!isUpgraded) return;
-        for (const at of [0, 1, 2]) await cluster.restart(at, "current");
-        await root.kv.put("forward", "all");
-        await assertSameData(cluster, root);
+describe("members that go back without a downgrade", { skip: NO_RELEASED_BUILD }, () => {
+  it("apply their own log, and what they have missed, like the others", async () => {
+    await UpgradeCluster.with(PREVIOUS_RELEASE, async (cluster) => {
+      await cluster.begin("released", [ADDS_AT_ONCE]);
+      const first = { endpoints: [cluster.member(0).endpoint], ...PATIENT };
+      await using anybody = new Client(first);
+      await prepare(anybody);
+      await using root = new Client({ ...first, user: ROOT });
+      await using writer = new Client({ ...first, user: WRITER });
+      await upgrade(cluster, root);
+      await until("the cluster version is 3.7", PATIENT.timeoutMs, async () => {
+        return (await root.maintenance.status()).storageVersion === "3.7.0";
       });
+
+      await writeBy37Rules(root, writer, "in its log");
+      await assertSameData(cluster, root);
+      await cluster.member(2).stop("SIGKILL"); // its store lacks the newest entries
+      await root.kv.get("k"); // waits for a leader
+      await writeBy37Rules(root, writer, "missed");
+      await cluster.restart(2, "released");
+      await assertSameData(cluster, root);
+
+      for (const at of [1, 0]) await cluster.restart(at, "released");
+      await root.kv.put("back", "all");
+      await assertSameData(cluster, root);
+      assert.equal((await root.kv.get("k"))?.text, "missed");
+
+      // What the members have recorded of each other before they went back keeps none of them out.
+      for (const at of [0, 1, 2]) await cluster.restart(at, "current");
+      await root.kv.put("forward", "all");
+      await assertSameData(cluster, root);
     });
+  });
 });

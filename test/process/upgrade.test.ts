@@ -1,54 +1,28 @@
-/** An upgrade from the first release and back, one member at a time, under load. */
+/** An upgrade from the previous release and back, one member at a time, under load; and one from a release that is too old. */
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { describe, it } from "node:test";
 
+import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { Client, compare, op } from "../../src/client/client.ts";
-import { Status } from "../../src/grpc/service.ts";
+import { commandOf } from "../support/cluster.ts";
+import { STABLE } from "../support/members.ts";
+import { PATIENT } from "../support/patient.ts";
+import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../support/released-build.ts";
+import { PREVIOUS_RELEASE } from "../support/releases.ts";
 import { until } from "../support/tools.ts";
+import { ADDS_AT_ONCE, UpgradeCluster } from "../support/upgrade-cluster.ts";
 import { Writer } from "../support/writer.ts";
-import { NO_RELEASED_BUILD } from "../support/released-build.ts";
-import { withClient } from "../support/members.ts";
-import { type Build, UpgradeCluster } from "../support/upgrade-cluster.ts";
 
-const SERVED: Readonly<Record<Build, string>> = { released: "3.6.8", current: "3.7.4" };
-
-/** Waits until each member reports the version of its build and the cluster version. */
-async function awaitVersions(
-  cluster: UpgradeCluster,
-  client: Client,
-  builds: readonly Build[],
-  clusterVersion: string,
-): Promise<void> {
-  const wanted = builds.map((build) => `${SERVED[build]} ${clusterVersion}`).join(", ");
-  let reported = "";
-  await until(`versions are ${wanted}`, 20_000, async () => {
-    const all = cluster.voters.map(async ({ endpoint, clientUrl }) => {
-      const { version, storageVersion } = await client.maintenance.status({ endpoint });
-      const http = (await (await fetch(`${clientUrl}/version`)).json()) as Record<string, string>;
-      // The version may change between the two requests.
-      const isSame = http["etcdserver"] === version && http["etcdcluster"] === storageVersion;
-      return isSame ? `${version} ${storageVersion}` : JSON.stringify([version, http]);
-    });
-    reported = (await Promise.all(all)).join(", ");
-    return reported === wanted;
-  }).catch((thrown: unknown) => {
-    throw new Error(`the members report ${reported}`, { cause: thrown });
-  });
-  const streamed = builds.includes("released") ? Status.unimplemented : Status.ok;
-  for (const member of cluster.voters) {
-    // A member learns the version of another one when it connects to it.
-    await until(`RangeStream of ${member.name} ends with ${streamed}`, 10_000, async () => {
-      const request = { key: Buffer.from("leased") };
-      return await withClient(member, async (one) => {
-        return (await one.collect("KV/RangeStream", request)).status === streamed;
-      });
-    });
-  }
-}
+const RELEASE_0_4 = "64cfac89";
+const TOO_OLD = new RegExp(
+  `member \\w+ runs Quorate 0\\.4\\.0, and ${QUORATE_VERSION} works only with 0\\.5\\.0 and later: upgrade all members to 0\\.5\\.0 first`,
+);
 
 describe("a cluster that is upgraded from the released build", { skip: NO_RELEASED_BUILD }, () => {
-  it("serves during every step of the upgrade and the downgrade, and reports its version", async () => {
-    await UpgradeCluster.with("ca9daa4", async (cluster) => {
+  it("serves during every step of the upgrade, and of the way back", async () => {
+    await UpgradeCluster.with(PREVIOUS_RELEASE, async (cluster) => {
       await cluster.begin("released");
       await using client = new Client({
         endpoints: cluster.voters.map(({ endpoint }) => endpoint),
@@ -61,32 +35,12 @@ describe("a cluster that is upgraded from the released build", { skip: NO_RELEAS
       await writer.holdLease(client);
       await writer.more();
 
-      await cluster.restart(0, "current");
-      await awaitVersions(cluster, client, ["current", "released", "released"], "3.6.0");
-      await cluster.joinForAWhile("current", client, writer.lastKey);
-      await cluster.restart(1, "current");
-      await awaitVersions(cluster, client, ["current", "current", "released"], "3.6.0");
-      await cluster.restart(2, "current");
-      await awaitVersions(cluster, client, ["current", "current", "current"], "3.7.0");
-
-      // The operator can roll a member back without announcing a downgrade.
-      await cluster.restart(2, "released");
-      await awaitVersions(cluster, client, ["current", "current", "released"], "3.6.0");
-      await cluster.restart(2, "current");
-      await awaitVersions(cluster, client, ["current", "current", "current"], "3.7.0");
-
-      await assert.rejects(client.maintenance.downgrade("validate", "3.5"), /invalid downgrade/);
-      assert.equal(await client.maintenance.downgrade("validate", "3.6"), "3.7");
-      await client.maintenance.downgrade("enable", "3.6");
-      await awaitVersions(cluster, client, ["current", "current", "current"], "3.6.0");
-      for (const at of [0, 1, 2]) {
-        await cluster.restart(at, "released");
-        if (at === 0) await cluster.joinForAWhile("released", client, writer.lastKey);
-        const builds = [0, 1, 2].map((each): Build => (each <= at ? "released" : "current"));
-        await awaitVersions(cluster, client, builds, "3.6.0");
-      }
-      const { downgradeInfo } = await client.maintenance.status();
-      assert.deepEqual(downgradeInfo, { enabled: false, targetVersion: "" });
+      for (const build of ["current", "released"] as const)
+        for (const at of [0, 1, 2]) {
+          await cluster.restart(at, build);
+          if (at === 0) await cluster.joinForAWhile(build, client, writer.lastKey);
+          await writer.more();
+        }
       await writer.finish(client, cluster.voters);
       // A change of leader explains only an unknown outcome.
       assert.deepEqual(
@@ -95,21 +49,66 @@ describe("a cluster that is upgraded from the released build", { skip: NO_RELEAS
       );
     });
   });
+});
 
-  it("survives a malformed request that a released member forwards", async () => {
-    await UpgradeCluster.with("9eda67a4", async (cluster) => {
-      await cluster.begin("current", ["--store-format=1"]);
-      // The released member must not become the leader, so it never campaigns in time.
-      await cluster.restart(2, "released", ["--election-timeout=40000"]);
-      const nameWithoutUtf8 = Uint8Array.of(0x0a, 1, 0xff);
-      await withClient(cluster.member(2), async (client) => {
-        await until("the leader drops the request", 30_000, async () => {
-          await assert.rejects(client.send("/etcdserverpb.Auth/RoleAdd", nameWithoutUtf8, 500));
-          for (const member of cluster.voters) assert.ok(member.running, member.logTail());
-          return cluster.voters.some((member) => /dropped a forwarded/.test(member.logTail()));
-        });
-        await client.call("KV/Put", { key: Buffer.from("afterward") }, 30_000);
+describe("a member among members of 0.4.0", { skip: NO_RELEASED_BUILD }, () => {
+  it("names both versions and the step, leaves the others serving, and can take that step", async () => {
+    using previous = unpackReleasedBuild(PREVIOUS_RELEASE);
+    await UpgradeCluster.with(RELEASE_0_4, async (cluster) => {
+      await cluster.begin("released");
+      const [old, upgraded] = [cluster.member(0), cluster.member(2)];
+      await using client = new Client({ endpoints: [old.endpoint], ...PATIENT });
+      await client.kv.put("before", "");
+      await cluster.replace(2, commandOf("quorate"));
+      await client.kv.put("stopped", "");
+      const { raftTerm } = await client.maintenance.status();
+      for (const member of cluster.voters)
+        await until(`${member.name} logs the step`, 60_000, () => member.hasLogged(TOO_OLD));
+      assert.ok(upgraded.hasLogged(/peer rejects the link/), "it has checked the answers too");
+      await client.kv.put("beside", "");
+      assert.equal((await client.maintenance.status()).raftTerm, raftTerm);
+      assert.ok(upgraded.running && !(await upgraded.healthy()));
+      const here = { endpoint: upgraded.endpoint, serializable: true, timeoutMs: 1_000 };
+      assert.equal((await client.kv.range("beside", here).catch(() => null))?.rows[0], undefined);
+
+      await cluster.replace(2, previous.command);
+      await upgraded.awaitHealthy();
+      await until("it has caught up", 60_000, async () => {
+        return (await client.kv.range("beside", here).catch(() => null))?.rows.length === 1;
       });
+    });
+  });
+
+  it("serves all data once all members are upgraded together, and rejects one that is left", async () => {
+    await UpgradeCluster.with(RELEASE_0_4, async (cluster) => {
+      await cluster.begin("released");
+      const [first, left] = [cluster.member(0), cluster.member(2)];
+      await using client = new Client({ endpoints: [first.endpoint], ...PATIENT });
+      await client.kv.put("before", "kept");
+      await Promise.all([0, 1].map((at) => cluster.replace(at, commandOf("quorate"))));
+      await first.awaitHealthy();
+      const { revision } = await client.kv.put("after", "");
+      await until("it logs the step", 60_000, () => left.hasLogged(TOO_OLD));
+      const { header } = await client.maintenance.status({ endpoint: left.endpoint });
+      assert.ok(left.running && (header?.revision ?? Infinity) < revision);
+
+      await cluster.restart(2, "current");
+      assert.equal((await client.kv.get("before", { endpoint: left.endpoint }))?.text, "kept");
+    });
+  });
+
+  it("does not join them", async () => {
+    await UpgradeCluster.with(RELEASE_0_4, async (cluster) => {
+      await cluster.begin("released", [ADDS_AT_ONCE]);
+      const [old, joiner] = [cluster.member(0), cluster.member(3)];
+      await using client = new Client({ endpoints: [old.endpoint], ...PATIENT });
+      await client.cluster.add([joiner.peerUrl], { learner: true });
+      const initial = [old, joiner].map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
+      joiner.start(initial, "existing", STABLE);
+      await joiner.exited;
+      assert.match(joiner.logTail(), TOO_OLD);
+      assert.ok(!existsSync(join(joiner.dataDir, "member")));
+      await client.kv.put("afterward", "");
     });
   });
 });

@@ -1,16 +1,14 @@
 /** The operator tells from a minor version what a release reads, so formats must not change within one. */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { it } from "node:test";
 import { ENTRY_RULES } from "../../node/consensus/entry-rules.ts";
 import { PROTOCOL_MAX } from "../../node/peer/handshake.ts";
-import { FEATURES, KNOWN_RELEASES, releasesOf, supports } from "../../src/base/releases.ts";
+import { releaseOf } from "../../src/base/releases.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
-import { RELEASES } from "../support/releases.ts";
-import { ROOT, readTree } from "../support/scan.ts";
+import { readTree } from "../support/scan.ts";
 
-const FORMATS_OF_0_2 = [
+const FORMATS_OF_0_5 = [
   'author-file.ts: MAGIC = Buffer.from("QAUTHOR1", "latin1")',
   "checkpoint.ts: CHECKPOINT_FORMAT = 1",
   "data-dir.ts: FORMATS = { log: 1, store: 2, snapshot: 1 }",
@@ -36,11 +34,8 @@ const FORMATS_OF_0_2 = [
 
 /** Never edit the formats of a version that was released. Raise the minor version, and give it a list of its own. */
 const RECORDED: Readonly<Record<string, readonly string[]>> = {
-  "0.2": FORMATS_OF_0_2,
-  "0.3": FORMATS_OF_0_2,
-  "0.4": FORMATS_OF_0_2,
-  "0.5": FORMATS_OF_0_2,
-  "0.6": FORMATS_OF_0_2,
+  "0.5": FORMATS_OF_0_5,
+  "0.6": FORMATS_OF_0_5.map((line) => line.replace("PROTOCOL_MIN = 1", "PROTOCOL_MIN = 5")),
 };
 
 const DECLARATION =
@@ -52,7 +47,7 @@ const DECLARED = readTree(["src", "node"], /(?<!\.d)\.ts$/).flatMap(({ path, tex
     ([, name, value]) => `${path.split("/").at(-1)}: ${name} = ${value}`,
   ),
 );
-const [own] = releasesOf(QUORATE_VERSION);
+const own = releaseOf(QUORATE_VERSION);
 
 it("formats, peer protocols, and kinds of log entries are those of this minor version", () => {
   const found = [...DECLARED.toSorted(), `commands: ${Object.values(CommandField).join()}`];
@@ -65,25 +60,3 @@ it("the table of releases says what this release reads and writes", () => {
   assert.deepEqual(own?.reads, { store, protocol: PROTOCOL_MAX });
   assert.deepEqual(own?.writes, { store, protocol });
 });
-
-/** Patterns that the sources match if they have the feature. The other rows have a protocol or a flag to search for. */
-const SIGNS: Readonly<Record<string, string>> = {
-  prefixLimits: '"prefix-limits":',
-  stagedRestore: '"build-only":',
-  relay: 'words: "relay"',
-  closesUntrusted: "its CA is no longer trusted",
-};
-
-/** The tree of each row of KNOWN_RELEASES. 0.5.0 is recorded twice: on Node 24, and on Node 26. */
-const TREES = [...RELEASES.filter((release) => release !== "f4af8784"), "--untracked"];
-
-for (const [feature, { since, protocol, flag, error }] of Object.entries(FEATURES))
-  it(`${since} is the first release with ${feature}`, () => {
-    const ownSign = flag ? `"${flag.slice(2)}":` : `PROTOCOL_MAX = [${protocol}-9]`;
-    const grep = ["-C", ROOT, "grep", "-qe", SIGNS[feature] ?? ownSign];
-    const folder = error ? "src/backup" : "node";
-    const has = (tree: string) => spawnSync("git", [...grep, tree, folder]).status === 0;
-    const { series, commit } = KNOWN_RELEASES[TREES.findIndex(has)];
-    assert.equal(commit ?? series, since);
-    assert.equal(supports(`${series}.0`, feature), commit === undefined ? true : null);
-  });

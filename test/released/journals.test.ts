@@ -46,7 +46,6 @@ describe("what 0.2.0 has added to the journal", () => {
     const restores = journals.flatMap(({ operation }) =>
       operation?.type === "Restore" ? [operation] : [],
     );
-    assert.ok(journals.some(({ upgradedFrom }) => upgradedFrom?.commit === "9eda67a4"));
     assert.ok(journals.some(({ surge }) => surge?.ordinal !== undefined));
     assert.ok(journals.some(({ accepted }) => accepted.spec.server.prefixLimits?.length === 1));
     for (const field of ["stage", "isFirstSpare", "isRelayed", "lacksOperatorImage"] as const)

@@ -37,16 +37,16 @@ export async function abandonReplacement(): Promise<readonly AbandonedReplacemen
   return records;
 }
 
-/** After it, the journal has the earlier build, and the status has the commit and the store format. */
+/** After it, the status has the commit and the store format. */
 export function upgradeWithLimits(): Promise<void> {
   const prefixLimits = [{ prefix: "/registry/events/", size: "100Mi" }];
   return settled(
     3,
     async (sandbox) => {
-      sandbox.edit({ version: "0.2.0", server: { prefixLimits } });
+      sandbox.edit({ version: "0.6.0", server: { prefixLimits } });
       await sandbox.time.until("it is upgraded", 10 * MINUTE, () => sandbox.isSettled(3));
     },
-    { version: "0.1.0" },
+    { version: "0.5.0" },
   );
 }
 

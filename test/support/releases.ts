@@ -19,6 +19,9 @@ export const RELEASES = [
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
+/** The build of the previous release, which members of this build must work with. */
+export const PREVIOUS_RELEASE: Release = "f4af8784";
+
 /** The first release has no standby and no archive, and its custom resources were not recorded. */
 export const LATER_RELEASES: readonly Release[] = releasesSince("9eda67a4");
 /** These know only store format 1. */

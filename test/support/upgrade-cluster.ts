@@ -63,10 +63,19 @@ export class UpgradeCluster {
 
   /** Stops a member with SIGTERM, and starts it with this build. */
   async restart(at: number, build: Build, flags: readonly string[] = []): Promise<void> {
-    await this.member(at).stop("SIGTERM");
-    this.member(at).command = this.#commands[build];
-    this.member(at).start(this.#initial(VOTERS), "new", [...STABLE, ...flags]);
+    await this.replace(at, this.#commands[build], flags);
     await this.member(at).awaitHealthy(60_000);
+  }
+
+  /** Like `restart`, with any command, and without waiting for the member to become healthy. */
+  async replace(
+    at: number,
+    command: readonly string[],
+    flags: readonly string[] = [],
+  ): Promise<void> {
+    await this.member(at).stop("SIGTERM");
+    this.member(at).command = command;
+    this.member(at).start(this.#initial(VOTERS), "new", [...STABLE, ...flags]);
   }
 
   /** A new member with this build gets a snapshot from the leader. It is removed once it has `key`, and `check` has passed. */
@@ -79,15 +88,8 @@ export class UpgradeCluster {
     this.member(VOTERS).command = this.#commands[build];
     const member = this.member(VOTERS);
     const id = await addLearner(client, member.peerUrl);
-    const start = (): void => member.start(this.#initial(PLACES), "existing", STABLE);
-    start();
+    member.start(this.#initial(PLACES), "existing", STABLE);
     await until(`a new member in the ${build} build has the state`, 60_000, async () => {
-      // After an election during a transfer, the first release may reject every further snapshot until it is restarted.
-      if (build === "released" && /Could not open the store/.test(member.logTail())) {
-        await member.stop("SIGKILL");
-        rmSync(member.logFile);
-        start();
-      }
       const here = { endpoint: member.endpoint, serializable: true, timeoutMs: 1_000 };
       const found = await client.kv.range(key, here).catch(() => null);
       return found !== null && found.rows.length === 1;

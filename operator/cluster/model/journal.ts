@@ -432,16 +432,11 @@ export interface Journal {
   /** The version to which a QuorateTask has allowed a downgrade. Null if no downgrade is allowed. */
   readonly downgradeTo: string | null;
   /**
-   * The image that the cluster was upgraded from, with its commit, because several builds are named 0.1.0. Absent if the
-   * commit was not seen.
-   */
-  readonly upgradedFrom?: { readonly image: string; readonly commit: string };
-  /**
    * For each member, the former versions of the template that may still be the last to have written the member's disk. "Left"
    * means left behind, so the pinned minor version is not listed. Absent if there are no such versions.
    *
-   * This keeps a new spec from skipping a minor version. After an upgrade from 0.2.0 to 0.3.0, for example, each member has 0.2.0
-   * here until it runs 0.3, and 0.4.0 is not accepted until then. Rollbacks rely on `lastGood.upgradedDisks` instead.
+   * This keeps a new spec from skipping a minor version. After an upgrade from 0.5.0 to 0.6.0, for example, each member has 0.5.0
+   * here until it runs 0.6, and 0.7.0 is not accepted until then. Rollbacks rely on `lastGood.upgradedDisks` instead.
    */
   readonly versionsLeft?: Readonly<Record<string, readonly string[]>>;
   /** The last handled value of the annotation `quorate.io/rotate-authority`; null if there was none. */

@@ -2,7 +2,6 @@
  * Tells which certificates and CAs the members have loaded. Members reload the files while they run, and report them at `/boot`.
  */
 import type { TlsInUse } from "../../../src/api/boot.ts";
-import { supports } from "../../../src/base/releases.ts";
 import { isTerminating, unreadySince } from "./kube-types.ts";
 import type { Side } from "./managed-certificates.ts";
 import type { ObservedState } from "./observed-state.ts";
@@ -36,17 +35,6 @@ export function isShownByAll(observed: ObservedState, side: Side, certificate: s
   const print = fingerprint(certificate);
   if (print === null || isAnySilent(observed)) return false;
   return reportedTls(observed, side).every((inUse) => inUse.certificate === print);
-}
-
-/**
- * Whether members from before 0.5.0 run beside newer ones. A newer member closes the connections of a CA that has left the peers'
- * bundle, and an older member then fails the writes that it has in flight.
- */
-export function isUpgradingToClosingMembers({ members }: ObservedState): boolean {
-  const isOlder = [...members.values()].flatMap(({ boot }) =>
-    boot.known ? [supports(boot.value.version, "closesUntrusted") === false] : [],
-  );
-  return new Set(isOlder).size > 1;
 }
 
 /** Whether every member trusts these CAs. */

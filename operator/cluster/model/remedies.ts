@@ -106,10 +106,10 @@ export const REMEDIES = {
   retryRollout: (annotation: string): string =>
     `retry by changing the value of the annotation ${annotation}`,
   goToVersion: (minor: string): string => `go to ${minor} first`,
+  useSupportedVersion: (oldest: string): string => `specify ${oldest} or later`,
+  useEarlierOperator: (oldest: string): string =>
+    `go back to the previous operator, and upgrade the members to ${oldest} first`,
   allowDowngrade: (): string => "first create a downgrade QuorateTask for that version",
-  convertStores: (format: string): string =>
-    `set store-format to "${format}" in spec.server.extraArgs`,
-  removeFormatFlag: (): string => "remove that flag from spec.server.extraArgs",
   setVersion: (): string => "set spec.version to that version",
   useLayout: (layouts: string): string => `use ${layouts}`,
   correctTimeZone: (): string => "correct the name. Until then, no update window opens",

@@ -16,11 +16,7 @@
  */
 import { operatorCas, peerCas, suppliedCas, withoutPublicCas } from "./authorities.ts";
 import type { Secret } from "./kube-types.ts";
-import {
-  isShownByAll,
-  isTrustedByAny,
-  isUpgradingToClosingMembers,
-} from "./loaded-certificates.ts";
+import { isShownByAll, isTrustedByAny } from "./loaded-certificates.ts";
 import type { ManagedCertificate } from "./managed-certificates.ts";
 import { clusterNames } from "./names.ts";
 import type { ObservedState } from "./observed-state.ts";
@@ -168,7 +164,6 @@ function mayMembersNeed(
   wanted: readonly TrustedCa[],
   stored: readonly TrustedCa[],
 ): boolean {
-  if (leaf.side === "peer" && isUpgradingToClosingMembers(observed)) return true;
   const shown = shownChain(observed, leaf);
   // Once its second wait has begun, all members have left the CA behind. A later restart of a member does not change that.
   if (ca.replaced === undefined && !isShownByAll(observed, leaf.side, shown[0] ?? "")) return true;

@@ -2,7 +2,6 @@
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { quantityOf } from "../../api/quantity.ts";
 import { PREFIX_LIMIT_BYTES_MIN } from "../../api/schema/cluster-server.ts";
-import { supports } from "../../../src/base/releases.ts";
 import { durationMs } from "../../../src/process/duration.ts";
 import { findContainer } from "../model/containers.ts";
 import type { PinnedSettings, TemplateSource } from "../model/journal.ts";
@@ -68,7 +67,7 @@ export function buildArguments(
       ? [PEER_HOST_FLAG + podHost(key, podName(key.name, 0), pinned.clusterDomain)]
       : []),
     `${QUOTA_FLAG}${quotaOf({ spec, pinned })}`,
-    ...(supports(pinned.version, "prefixLimits") === false ? [] : limitArguments(spec)),
+    ...limitArguments(spec),
     `--auto-compaction-mode=${server.autoCompaction.mode.toLowerCase()}`,
     `--auto-compaction-retention=${server.autoCompaction.retention}`,
     `--heartbeat-interval=${durationMs(server.heartbeatInterval)}`,

@@ -8,6 +8,8 @@
  * 3. `planFrozen`, for a frozen cluster.
  * 4. If an operation runs, its next step. Otherwise `BETWEEN_OPERATIONS`, which has the repairs, and then `AT_REST`.
  *
+ * A cluster of an unsupported release gets only its finalizer, and the part of `ALWAYS` that leaves the members alone.
+ *
  * Nothing that waits may block repairs, scaling, or passwords forever. So in `BETWEEN_OPERATIONS`, a decision that waits lets the
  * later ones act. An operation begins only when its first step is possible, and makes room for others if it waits too long. An
  * action that does not work (`model/setbacks.ts`) is skipped, together with everything that depends on that action.
@@ -109,6 +111,7 @@ import {
   planOwnedObjects,
 } from "./lifecycle/owned-objects.ts";
 import { belongsTo } from "../model/drift.ts";
+import { unsupportedVersionWait } from "./rollout/unsupported-version.ts";
 import { planUpgradedMembers } from "./rollout/version-skew.ts";
 import { type ClusterView, buildView, mayServe, slotOf } from "../model/cluster-view.ts";
 import { planRevisionSamples } from "./repair/kept-history.ts";
@@ -140,6 +143,8 @@ interface Upkeep {
   readonly decide: Decision<Action | readonly Action[]>;
   /** What has to wait if this decision's action is skipped. */
   readonly holdsUp: Blocked | ((view: ClusterView) => Blocked);
+  /** Set if the decision changes the pod template, or may stop or start a member. */
+  readonly changesMembers?: true;
 }
 
 /**
@@ -165,16 +170,18 @@ const ALWAYS: readonly Upkeep[] = [
     holdsUp: ({ observed: { cluster, statefulSet } }) =>
       // A StatefulSet of another owner blocks everything.
       statefulSet === null || belongsTo(statefulSet, cluster) ? "disruptions" : "everything",
+    changesMembers: true,
   },
-  { decide: disruptive(planCertificateCleanup), holdsUp: "nothing" },
+  { decide: disruptive(planCertificateCleanup), holdsUp: "nothing", changesMembers: true },
   {
     decide: (view) => planSurgeClaim(view) ?? planStatefulSetReplicas(view),
     // A size of 0 means that no pod may run. A restore relies on that, so nothing continues until the StatefulSet is scaled.
     holdsUp: ({ journal }) => (journal.size === 0 ? "everything" : "nothing"),
+    changesMembers: true,
   },
   { decide: planDoubtRecords, holdsUp: "nothing" },
   { decide: planComparisonRecord, holdsUp: "nothing" },
-  { decide: planFencingOfOutvoted, holdsUp: "nothing" },
+  { decide: planFencingOfOutvoted, holdsUp: "nothing", changesMembers: true },
   { decide: planOutvotedAnnotations, holdsUp: "nothing" },
   { decide: planReportedComparison, holdsUp: "nothing" },
   { decide: planDeletedUsers, holdsUp: "nothing" },
@@ -187,10 +194,10 @@ const ALWAYS: readonly Upkeep[] = [
   { decide: planSetAsideRecord, holdsUp: "nothing" },
   { decide: planReachedRevision, holdsUp: "nothing" },
   { decide: planRevisionSamples, holdsUp: "nothing" },
-  { decide: planAbandonedReplacementCleanup, holdsUp: "nothing" },
-  { decide: planEarlyRolloutFailure, holdsUp: "nothing" },
-  { decide: planUnfencing, holdsUp: "nothing" },
-  { decide: planStuckPodDeletion, holdsUp: "nothing" },
+  { decide: planAbandonedReplacementCleanup, holdsUp: "nothing", changesMembers: true },
+  { decide: planEarlyRolloutFailure, holdsUp: "nothing", changesMembers: true },
+  { decide: planUnfencing, holdsUp: "nothing", changesMembers: true },
+  { decide: planStuckPodDeletion, holdsUp: "nothing", changesMembers: true },
   { decide: planTaskStatus, holdsUp: "nothing" },
   { decide: planAdoption, holdsUp: "nothing" },
   { decide: planInheritedMetadata, holdsUp: "nothing" },
@@ -275,11 +282,16 @@ export function plan(observed: ObservedState, admit: Admit = (action) => action)
   const adoption = planJournalAdoption(view);
   if (adoption !== null) return admitUnlessWait(admit, adoption);
   const walk: PlanWalk = { view, admit, skipped: null, disruptionBlocker: null };
+  const unsupported = unsupportedVersionWait(view);
+  if (unsupported !== null) {
+    const harmless = ALWAYS.filter(({ changesMembers }) => changesMembers !== true);
+    return ask(() => planFinalizer(observed), walk) ?? planUpkeep(harmless, walk) ?? unsupported;
+  }
   const upkeepAction =
     firstActionOrWait(
       [() => planFinalizer(observed), planSpecAcceptance, planLayoutUpgrade, planFollowedCluster],
       walk,
-    ) ?? planUpkeep(walk);
+    ) ?? planUpkeep(ALWAYS, walk);
   if (upkeepAction !== null) return upkeepAction;
   const whileFrozen = planFrozen(view);
   if (whileFrozen !== null)
@@ -298,11 +310,11 @@ function admitUnlessWait(admit: Admit, action: Action): Action {
 }
 
 /**
- * Returns the first action of `ALWAYS` that can be done, or a wait that holds up everything. Returns null if the plan may
+ * Returns the first action of `upkeep` that can be done, or a wait that holds up everything. Returns null if the plan may
  * continue. In that case, `walk` records whether an action was skipped, and whether that blocks disruptions.
  */
-function planUpkeep(walk: PlanWalk): Action | null {
-  for (const { decide, holdsUp } of ALWAYS) {
+function planUpkeep(upkeep: readonly Upkeep[], walk: PlanWalk): Action | null {
+  for (const { decide, holdsUp } of upkeep) {
     const blocked = typeof holdsUp === "string" ? holdsUp : holdsUp(walk.view);
     const wantedActions = [decide(walk.view, walk.disruptionBlocker) ?? []].flat();
     for (const wanted of wantedActions) {

@@ -4,7 +4,6 @@
  * The operator does not act on the QuorateCluster's spec directly. It works toward the accepted spec, and `accepted.refusal` says
  * what it has rejected.
  */
-import { supports } from "../../../src/base/releases.ts";
 import { versionInTag } from "../../../src/base/version.ts";
 import { withAccessMode } from "../model/access-mode.ts";
 import type { Action } from "../model/action.ts";
@@ -13,16 +12,12 @@ import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { isTimeZone } from "../../api/time-zone.ts";
 import type { AcceptedSpec, Journal, PinnedSettings, TemplateSource } from "../model/journal.ts";
 import { LAYOUTS } from "../objects/layout.ts";
-import {
-  buildBeforeUpgrade,
-  isReadable,
-  whyFlagRejected,
-  whyUnreadable,
-} from "./rollout/formats.ts";
+import { isReadable, whyUnreadable } from "./rollout/formats.ts";
 import { wantedTag } from "./rollout/image-tag.ts";
 import { cannotStart } from "./pod-diagnosis.ts";
 import { withNextPullPolicy } from "./rollout/pull-policy.ts";
 import { rolloutStateFor, pinnedBeforeFailedRollout } from "./rollout/rollout-rollback.ts";
+import { refuseUnsupported } from "./rollout/unsupported-version.ts";
 import { write } from "../model/step.ts";
 import { hasCertificates } from "../model/transport.ts";
 import {
@@ -96,7 +91,6 @@ export function planSpecAcceptance(view: ClusterView): Action | null {
     ...rolloutStateFor(view, { spec, pinned }),
     // If the version changes, the journal remembers what the members ran before, for the checks of later version changes.
     ...olderVersionsOnDisk(view, pinned.version),
-    ...(pinned.version === journal.pinned.version ? {} : buildBeforeUpgrade(view)),
     ...(endsDowngradePermission ? { downgradeTo: null } : {}),
   });
 }
@@ -165,7 +159,7 @@ function withAcceptedImage(
 
 /**
  * Returns why the cluster cannot change to the target version, or null if it can. The first of these reasons is returned:
- * 1. The target certainly cannot read a member's data, or does not know a flag in the spec. No task overrides that.
+ * 1. The target certainly cannot read a member's data. No task overrides that.
  * 2. The step between the two version numbers is not allowed (`refuseVersion`).
  * 3. Version skew: a member has not finished an earlier rollout, and may still be two minor versions away from the target.
  */
@@ -178,12 +172,7 @@ function refuseTarget(view: ClusterView, from: string, target: TemplateSource): 
   // as 1.4.2, while `to` is a tag, such as 1.4.2-0a1b2c3d. `refuseVersion` needs an exact match, so `to` becomes the permission.
   const mayDowngrade = isReadable(view, target) || journal.downgradeTo === versionInTag(to);
   const permittedDowngrade = mayDowngrade ? to : journal.downgradeTo;
-  return (
-    whyUnreadable(journal, target, slots) ??
-    whyFlagRejected(journal, target) ??
-    refuseVersion(from, to, permittedDowngrade) ??
-    skew
-  );
+  return whyUnreadable(target, slots) ?? refuseVersion(from, to, permittedDowngrade) ?? skew;
 }
 
 /**
@@ -204,7 +193,12 @@ export function acceptSpec(
     LAYOUTS.has(layout)
       ? null
       : `spec.layoutRevision ${layout} is unknown to this operator: ${REMEDIES.useLayout([...LAYOUTS].join(" or "))}`,
-    ...prefixLimitRefusals(spec, pinned.version),
+    ...(spec.server.prefixLimits ?? [])
+      .filter(isPrefixLimitTooSmall)
+      .map(
+        ({ prefix, size }) =>
+          `spec.server.prefixLimits gives ${prefix} the size ${size}, which is less than 1Ki: ${REMEDIES.raisePrefixLimit()}`,
+      ),
     isTimeZone(spec.update.timeZone)
       ? null
       : `spec.update.timeZone ${spec.update.timeZone} is not a known time zone: ${REMEDIES.correctTimeZone()}`,
@@ -218,21 +212,6 @@ export function acceptSpec(
   };
 }
 
-/** Returns what is wrong with the spec's prefix limits for members of this version. */
-function prefixLimitRefusals(spec: DefaultedClusterSpec, version: string): string[] {
-  const limits = spec.server.prefixLimits ?? [];
-  const refusals: string[] = [];
-  if (limits.length > 0 && supports(version, "prefixLimits") === false)
-    refusals.push(
-      `spec.server.prefixLimits has no effect in version ${version}: ${REMEDIES.goToVersion("0.2")}`,
-    );
-  for (const { prefix, size } of limits.filter(isPrefixLimitTooSmall))
-    refusals.push(
-      `spec.server.prefixLimits gives ${prefix} the size ${size}, which is less than 1Ki: ${REMEDIES.raisePrefixLimit()}`,
-    );
-  return refusals;
-}
-
 /**
  * Returns why a cluster cannot change its version, or null if it can. A cluster may go up by one minor version, or down within
  * its minor version. Going down by one minor version needs a permission: `downgradeTo` is the version that is permitted.
@@ -241,6 +220,8 @@ export function refuseVersion(from: string, to: string, downgradeTo: string | nu
   const [oldMajor, oldMinor] = majorMinorOf(from);
   const [major, minor] = majorMinorOf(to);
   if (from === to) return null;
+  const unsupported = refuseUnsupported(to);
+  if (unsupported !== null) return unsupported;
   if (major !== oldMajor)
     return `spec.version ${to} has a different major version than ${from}: ${REMEDIES.restoreIntoNewCluster()}`;
   if (skipsMinor(from, to))

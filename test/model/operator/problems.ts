@@ -7,7 +7,8 @@ import type {
   QuorateClusterSpec,
   QuorateTaskSpec,
 } from "../../../operator/api/gen/types.ts";
-import type { ConfigMap } from "../../../operator/cluster/model/kube-types.ts";
+import type { ConfigMap, StatefulSet } from "../../../operator/cluster/model/kube-types.ts";
+import { journalText } from "../../../operator/cluster/model/stored-journal.ts";
 import { KubeError, type ObjectRef } from "../../../operator/kube/api.ts";
 import {
   CONFIG_MAP,
@@ -16,6 +17,7 @@ import {
   QUORATE_CLUSTER,
   QUORATE_TASK,
   SERVICE,
+  STATEFUL_SET,
   STORAGE_CLASS,
   TLS_ROUTE,
   VOLUME_SNAPSHOT,
@@ -422,15 +424,22 @@ export const needlessRecovery: Problem = asked(
   THREE,
 );
 export const replacedOnlyVoter: Problem = asked({ replaceMember: { member: "kv-0" } });
-/** An upgrade with this store format, and then the version of a release that has only format 1. */
-export function returned(format: string): Problem {
-  return {
-    spec: { version: "0.1.0" },
-    later: async (sandbox) => {
-      sandbox.edit({ version: "0.2.0", server: { extraArgs: { "store-format": format } } });
-      await sandbox.time.until("upgraded", 10 * MINUTE, () => sandbox.isSettled(1));
-      sandbox.edit({ version: "0.1.0" });
-    },
+
+/** Does what an operator of another release would: pins the version `to`, and restarts the members with it. */
+export function movedByOtherOperator(to: string): Step {
+  return async (sandbox) => {
+    const { api, time } = sandbox;
+    const from = sandbox.journal?.pinned.version ?? assert.fail("there is no journal");
+    const moved = (text: string): string => text.replaceAll(from, to);
+    sandbox.edit({ paused: true });
+    await time.run(MINUTE);
+    const journal = moved(journalText(sandbox.journal ?? assert.fail()));
+    api.store.mergePatch(CONFIG_MAP, at("kv-journal"), { data: { journal } }, "other");
+    const { spec } = api.store.get(STATEFUL_SET, at("kv")) as StatefulSet;
+    const template: unknown = JSON.parse(moved(JSON.stringify(spec.template)));
+    api.store.mergePatch(STATEFUL_SET, at("kv"), { spec: { template } }, "other");
+    await restartPods(sandbox);
+    sandbox.edit({ paused: false, version: to });
   };
 }
 

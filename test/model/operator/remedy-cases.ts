@@ -345,23 +345,19 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
         follow: (sandbox) => sandbox.task("down", { downgrade: { version: "1.3.0" } }),
       },
     ],
-    convertStores: [
+    useSupportedVersion: [
       {
-        problem: problems.returned("2"),
-        about: ["1"],
-        follow: async (sandbox) => {
-          sandbox.edit({ server: { extraArgs: { "store-format": "1" } } });
-          await sandbox.time.until(
-            "converted",
-            10 * MINUTE,
-            () => sandbox.cluster.status?.storeFormat === 1,
-          );
-          await edit({ server: { extraArgs: null } })(sandbox);
-        },
+        problem: { spec: { version: "0.4.0" } },
+        about: ["0.5.0"],
+        follow: edit({ version: "0.5.0" }),
       },
     ],
-    removeFormatFlag: [
-      { problem: problems.returned("1"), follow: edit({ server: { extraArgs: null } }) },
+    useEarlierOperator: [
+      {
+        problem: { spec: { version: "0.5.0" }, later: problems.movedByOtherOperator("0.4.0") },
+        about: ["0.5.0"],
+        follow: problems.movedByOtherOperator("0.5.0"),
+      },
     ],
     setVersion: [{ problem: problems.allowedDowngrade, follow: edit({ version: "1.3.0" }) }],
     useLayout: [

@@ -114,20 +114,6 @@ describe("a cluster whose members share one CA with the applications", () => {
     await settled(4, test, TLS);
   });
 
-  it("keeps the old CA while members of 0.4.0 run beside newer ones", async () => {
-    const test = async (sandbox: Sandbox): Promise<void> => {
-      const follower = sandbox.world.processes.get("kv-2") ?? assert.fail("kv-2 runs");
-      const { version } = follower;
-      Object.assign(follower, { version: "0.4.0" });
-      shareOneCa(sandbox);
-      await sandbox.time.run(3 * MINUTE);
-      assert.ok(isApplicationAPeer(sandbox));
-      Object.assign(follower, { version });
-      await untilSeparated(sandbox);
-    };
-    await settled(7, test, TLS);
-  });
-
   it("keeps its peers if their Secret is deleted halfway", async () => {
     const test = async (sandbox: Sandbox): Promise<void> => {
       shareOneCa(sandbox);

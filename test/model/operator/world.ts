@@ -320,7 +320,6 @@ export class World {
     if (spoken.hasCertificates && !this.tls.mount(pod, this.time.now())) return null;
     const claimUid = claim.metadata.uid ?? "";
     if (!this.disks.has(claimUid)) this.disks.set(claimUid, emptyDisk());
-    this.releases.onStart(pod);
     const process: Process = {
       pod: name,
       podUid: uid,

@@ -3,7 +3,6 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { outdatedCopies } from "../../../node/dev/copy-version.ts";
-import { KNOWN_RELEASES } from "../../../src/base/releases.ts";
 import { QUORATE_VERSION } from "../../../src/base/version.ts";
 import { BUILD_INPUTS } from "../../../src/process/commit.ts";
 import { ROOT, readTree } from "../../support/scan.ts";
@@ -14,18 +13,6 @@ it("all files have the version of package.json", () => {
   assert.deepEqual([...outdatedCopies().keys()], [], "run `npm run generate`");
   assert.ok(read("CHANGELOG.md").includes(`\n## ${QUORATE_VERSION}\n`));
   assert.ok(read("docs/upgrade.md").includes(`"version": "${QUORATE_VERSION}"`));
-});
-
-it("the manual lists the formats of each release", () => {
-  const rows = read("docs/upgrade.md").matchAll(
-    /^\| (\d+\.\d+)\.0 (?:\((\w+)\) )?\|.* (\d+) \|.* (\d+) \|$/gm,
-  );
-  assert.deepEqual(
-    [...rows].map((row) => row.slice(1).join()),
-    KNOWN_RELEASES.map(({ series, commit, reads }) =>
-      [series, commit, reads.store, reads.protocol].join(),
-    ),
-  );
 });
 
 it("the manual names the releases that it means", () => {

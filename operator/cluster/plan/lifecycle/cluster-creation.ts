@@ -6,6 +6,7 @@ import { versionInTag } from "../../../../src/base/version.ts";
 import { SECURITY_CONTEXT_CONSTRAINTS } from "../../../kube/resources.ts";
 import { withAccessMode } from "../../model/access-mode.ts";
 import { type Action, stalled, wait } from "../../model/action.ts";
+import { buildOf } from "../rollout/formats.ts";
 import { wantedTag } from "../rollout/image-tag.ts";
 import { findContainer } from "../../model/containers.ts";
 import { annotatedDoubt } from "../../model/doubts.ts";
@@ -27,6 +28,7 @@ import { layoutOf } from "../../objects/stateful-set.ts";
 import { awaitingAuth } from "../security/authentication.ts";
 import { ROTATE_ANNOTATION } from "../security/ca-rotation.ts";
 import { withPullPolicy } from "../rollout/pull-policy.ts";
+import { refuseUnsupported } from "../rollout/unsupported-version.ts";
 import { initialRestore } from "../restore/restore.ts";
 import { initialDataSource } from "../restore/restore-source.ts";
 import { type OperationStart, buildOperation } from "../../model/step.ts";
@@ -62,6 +64,11 @@ export function planClusterCreation(observed: ObservedState): Action {
   if (copyDeletion !== null) return copyDeletion;
   const start = firstOperation(observed, size);
   const { accepted, pinned } = firstSpecAndSettings(observed, generation, start);
+  // Existing members get a journal whatever their version, because their certificates and backups depend on it.
+  const { version } = buildOf({ spec: accepted.spec, pinned });
+  const isNewImage = version !== null && existingPod(observed) === undefined;
+  const unsupported = isNewImage ? refuseUnsupported(version) : null;
+  if (unsupported !== null) return stalled("UnsupportedVersion", unsupported);
   const document: Journal = {
     version: 1,
     // Higher than the revision of a lost journal, so that its boot files are replaced.

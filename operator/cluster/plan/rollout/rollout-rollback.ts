@@ -6,6 +6,7 @@
  * In this file, a revision is the StatefulSet's name for a template. A template is rendered from a spec and from the pinned
  * settings.
  */
+import { releaseOf } from "../../../../src/base/releases.ts";
 import type { Action } from "../../model/action.ts";
 import { desiredStatefulSet } from "../../objects/objects.ts";
 import { buildTemplate } from "../../objects/stateful-set.ts";
@@ -31,7 +32,7 @@ import {
   updateRevision,
   containerOf,
 } from "../../model/cluster-view.ts";
-import { buildOf, releasesIn, whyUnreadable } from "./formats.ts";
+import { buildOf, whyUnreadable } from "./formats.ts";
 import { lastContainerEndOf, indicatesDamagedData } from "../pod-diagnosis.ts";
 import { majorMinorOf } from "./version-skew.ts";
 import { digestOf } from "../../../base/digest.ts";
@@ -223,7 +224,7 @@ export function updatedLastGoodTemplate(view: ClusterView): LastGoodTemplate | n
  * - It cannot if the journal lists the disk as upgraded.
  * - It can if the pod has never run, or if both templates have the same image.
  * - If this operator knows both releases, it can unless the member reports a format that is too new. A member that reports
- *   nothing is assumed to have its old formats, because known releases keep them during an upgrade unless a flag says otherwise.
+ *   nothing is assumed to have its old formats, because known releases keep them during an upgrade.
  * - Otherwise it can only if both versions are known, and the member does not run a newer minor version, which may have
  *   written anything.
  */
@@ -236,10 +237,8 @@ function canGoBack({ journal }: ClusterView, slot: MemberSlot): boolean {
   const newBuild = buildOf(wantedSource(journal));
   if (goodBuild.image === newBuild.image) return true;
   const version = boot?.version ?? newBuild.version;
-  const areBothKnown = [goodBuild, { ...newBuild, version }].every(
-    (build) => releasesIn(journal, build).length > 0,
-  );
-  if (areBothKnown) return whyUnreadable(journal, lastGood, [slot]) === null;
+  const areBothKnown = releaseOf(goodBuild.version) !== null && releaseOf(version) !== null;
+  if (areBothKnown) return whyUnreadable(lastGood, [slot]) === null;
   return (
     goodBuild.version !== null && version !== null && !isNewerMinor(version, goodBuild.version)
   );

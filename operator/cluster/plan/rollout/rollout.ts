@@ -154,7 +154,7 @@ export function planRolloutStep(view: ClusterView, operation: Operation<"Roll">)
     );
   // The member may have converted its data to a newer store format since the spec was accepted, for example while the rollout
   // waited for its window. The new template's version may be unable to read that format.
-  const unreadable = whyUnreadable(view.journal, templateSource(view.journal), [next]);
+  const unreadable = whyUnreadable(templateSource(view.journal), [next]);
   if (unreadable !== null)
     return planRolloutFailure(view, next, unreadable) ?? stalled("RollFailed", unreadable);
   const delay = planWaitBeforeRestart(view, next);

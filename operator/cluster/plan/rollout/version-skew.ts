@@ -4,8 +4,8 @@
  * The pinned version is the version that the journal has for the pod template. The journal's `versionsLeft` lists, for each
  * member, the versions that the template has left behind, but that may still be the last to have written that member's disk.
  *
- * For example, when the pinned version changes from 0.2.0 to 0.3.0, 0.2.0 is listed for every member. A member's list is removed
- * once that member runs 0.3. While any list has 0.2.0, a spec that asks for 0.4.0 is not accepted.
+ * For example, when the pinned version changes from 0.5.0 to 0.6.0, 0.5.0 is listed for every member. A member's list is removed
+ * once that member runs 0.6. While any list has 0.5.0, a spec that asks for 0.7.0 is not accepted.
  */
 import type { Action } from "../../model/action.ts";
 import type { Journal } from "../../model/journal.ts";

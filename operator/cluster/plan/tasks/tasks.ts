@@ -42,6 +42,7 @@ import {
   planTaskTraces,
   recordOf,
 } from "./task-records.ts";
+import { refuseUnsupported, unsupportedVersionWait } from "../rollout/unsupported-version.ts";
 import { majorMinorOf } from "../rollout/version-skew.ts";
 import { inNamespace, REMEDIES } from "../../model/remedies.ts";
 import { describeVolumeMove, planVolumeMove } from "../volumes/volume-move.ts";
@@ -113,6 +114,8 @@ function progressOf(view: ClusterView, task: QuorateTask): TaskProgress {
 
 /** Says what a pending task waits for. A task that is ahead is named, because the user can cancel it if this one is urgent. */
 function describeWait(view: ClusterView, task: QuorateTask): string {
+  const unsupported = unsupportedVersionWait(view);
+  if (unsupported !== null) return unsupported.message;
   const { operation, volumeMove } = view.journal;
   const { tasks, cluster } = view.observed;
   const runningUid = operation?.task ?? volumeMove?.task ?? null;
@@ -349,7 +352,7 @@ function findDowngradeProblem(from: string, to: string): string | null {
   const [oldMajor, oldMinor] = majorMinorOf(from);
   const [major, minor] = majorMinorOf(to);
   return major === oldMajor && minor === oldMinor - 1
-    ? null
+    ? refuseUnsupported(to)
     : `${to} is not in the minor version before ${from}. A downgrade goes back exactly one minor version`;
 }
 

@@ -3,6 +3,7 @@ import { realpathSync } from "node:fs";
 import { queryObjects } from "node:v8";
 import { parentPort, workerData } from "node:worker_threads";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../../../support/released-build.ts";
+import { PREVIOUS_RELEASE } from "../../../support/releases.ts";
 import { Program, type SourceChange } from "../machines/program.ts";
 import { World } from "../machines/world.ts";
 import { type Outcome, type RunOptions, simulate } from "./cluster.ts";
@@ -103,16 +104,16 @@ async function buildReleases(): Promise<MemberProgram[]> {
     report({ kind: "log", line: `no member runs an earlier release: ${NO_RELEASED_BUILD}` });
     return [];
   }
-  return [await buildReleased("743dfa22"), await buildReleased("c00d1e95")];
+  return [await buildReleased(PREVIOUS_RELEASE)];
 }
 
 async function buildReleased(
   release: Parameters<typeof unpackReleasedBuild>[0],
 ): Promise<MemberProgram> {
-  const sources = unpackReleasedBuild(release, ["test/simulation", "test/support"]);
+  const sources = unpackReleasedBuild(release, ["test/model/simulation", "test/support"]);
   try {
     const root = realpathSync(sources.folder);
-    const parts = "test/simulation/machines/parts";
+    const parts = "test/model/simulation/machines/parts";
     return await Program.build("main.ts", { root, parts, changes: SHRUNK, isSeparate });
   } finally {
     sources.remove();

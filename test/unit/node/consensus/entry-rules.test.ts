@@ -6,7 +6,6 @@ import {
   membersWithout,
   neededProtocol,
 } from "../../../../node/consensus/entry-rules.ts";
-import { makeHandshake, PROTOCOL_MAX, refusalOf } from "../../../../node/peer/handshake.ts";
 import { NO_FENCE } from "../../../../node/storage/data-dir.ts";
 import { FollowAction, followChange, storedMember } from "../../../../src/api/gen/command.ts";
 import { freezeId } from "../../../../src/api/freeze-alarm.ts";
@@ -22,19 +21,13 @@ describe("the log of a cluster that follows another one", () => {
     const change = (action) => fixture.apply({ kind: "follow", value: followChange({ action }) });
     let first = 1;
     const context = { machine, wal: { firstIndex: () => first } };
-    /** Why a member of the first releases is rejected. */
-    const refusal = () => {
-      const theirs = { ...makeHandshake({ ...identity, memberId: 2n }, 1n), protocolMax: 1 };
-      return refusalOf(identity, theirs, () => false, neededProtocol(context));
-    };
-    assert.deepEqual([neededProtocol(context), refusal()], [1, ""]);
+    assert.equal(neededProtocol(context), 1);
     change(FollowAction.begin);
     assert.equal(neededProtocol(context), 2);
-    assert.match(refusal(), new RegExp(`protocol 1 to 1, .* speaks 2 to ${PROTOCOL_MAX}$`));
     change(FollowAction.end);
     assert.equal(neededProtocol(context), 2);
     first = machine.appliedIndex + 1;
-    assert.deepEqual([neededProtocol(context), refusal()], [1, ""]);
+    assert.equal(neededProtocol(context), 1);
   });
 
   it("needs such members too while it is frozen, since others would still change users and answer reads", async () => {

@@ -13,8 +13,7 @@ const prefixLimits = [
   { prefix: "/a=b/", size: "7Ei" },
 ];
 
-async function acceptedAt(
-  version: string,
+async function acceptedWith(
   more: typeof prefixLimits = [],
 ): Promise<{ flags: string[]; refusal: string | null }> {
   const sandbox = new Sandbox(3);
@@ -31,14 +30,14 @@ async function acceptedAt(
     ...stored,
     server: { ...stored.server, prefixLimits: [...prefixLimits, ...more] },
   };
-  const { pinned, accepted } = acceptSpec(spec, 1, { ...sandbox.journal.pinned, version }, null);
+  const { pinned, accepted } = acceptSpec(spec, 1, sandbox.journal.pinned, null);
   const args = buildArguments({ namespace: "default", name: "store" }, spec, pinned);
   return { flags: args.filter((arg) => arg.includes("prefix-limits")), refusal: accepted.refusal };
 }
 
 describe("spec.server.prefixLimits", () => {
   it("reaches the members, even with a size that no disk has", async () => {
-    const { flags, refusal } = await acceptedAt("0.2.0");
+    const { flags, refusal } = await acceptedWith();
     assert.equal(refusal, null);
     assert.deepEqual(loadConfig(flags, {}).prefixLimits, [
       { prefix: "/a=b/", limitBytes: Number.MAX_SAFE_INTEGER },
@@ -47,14 +46,8 @@ describe("spec.server.prefixLimits", () => {
   });
 
   it("leaves out and reports a size below 1Ki, which the API server cannot reject", async () => {
-    const { flags, refusal } = await acceptedAt("0.2.0", [{ prefix: "/b/", size: "100m" }]);
+    const { flags, refusal } = await acceptedWith([{ prefix: "/b/", size: "100m" }]);
     assert.equal(loadConfig(flags, {}).prefixLimits.length, 2);
     assert.match(refusal ?? "", /gives \/b\/ the size 100m, which is less than 1Ki/);
-  });
-
-  it("is reported instead if the members would not start with the flag", async () => {
-    const { flags, refusal } = await acceptedAt("0.1.0");
-    assert.deepEqual(flags, []);
-    assert.match(refusal ?? "", /prefixLimits has no effect in version 0\.1\.0/);
   });
 });

@@ -11,7 +11,7 @@ import { at } from "../../../../../model/operator/problems.ts";
 import { Sandbox } from "../../../../../model/operator/sandbox.ts";
 import { MINUTE, settled } from "../../../../../model/operator/settled.ts";
 
-const [OLD, NEW] = [{ version: "0.1.0" }, { version: "0.2.0" }];
+const [OLD, NEW] = [{ version: "0.5.0" }, { version: "0.6.0" }];
 
 const pods = ({ api }: Sandbox): Pod[] => api.store.all(POD) as Pod[];
 const tags = (sandbox: Sandbox): string => [...new Set(pods(sandbox).map(versionOf))].join();
@@ -37,11 +37,7 @@ async function assertRefused(
   assert.match(findCondition(sandbox.cluster.status?.conditions, "Stalled")?.message ?? "", says);
 }
 
-function convert({ world }: Sandbox): void {
-  for (const name of world.processes.keys()) world.releases.stores.set(name, 2);
-}
-
-describe("a failed upgrade from 0.1.0", () => {
+describe("a failed upgrade from 0.5.0", () => {
   for (const replicas of [1, 3])
     it(`is rolled back in a cluster of ${replicas}, and the spec follows without a task`, () =>
       settled(
@@ -59,14 +55,12 @@ describe("a failed upgrade from 0.1.0", () => {
       ));
 });
 
-describe("a return to 0.1.0", () => {
-  it("needs no task if the build reads format 2", () =>
+describe("a return to 0.5.0", () => {
+  it("needs no task if that release reads the data", () =>
     settled(
       2,
       async (sandbox) => {
-        sandbox.world.releases.first = "743dfa22";
         await change(sandbox, NEW);
-        convert(sandbox);
         assert.equal(await change(sandbox, OLD), OLD.version);
       },
       OLD,
@@ -78,14 +72,14 @@ describe("a return to 0.1.0", () => {
       async (sandbox) => {
         const { releases } = sandbox.world;
         await change(sandbox, { ...NEW, image: { repository: "example.org/new" } });
-        releases.stores.set("kv-1", 2);
+        releases.stores.set("kv-1", 3);
         sandbox.task("down", { downgrade: OLD });
         const back = { ...OLD, image: { repository: "example.org/quorate" } };
-        await assertRefused(sandbox, back, /cannot read store format 2, which kv-1 has/);
+        await assertRefused(sandbox, back, /cannot read store format 3, which kv-1 has/);
         releases.stores.clear();
+        releases.protocol = 6;
+        await assertRefused(sandbox, back, /speaks peer protocol 5, but the log of kv-0/);
         releases.protocol = 3;
-        await assertRefused(sandbox, back, /speaks peer protocol 2, but the log of kv-0/);
-        releases.protocol = 2;
         assert.equal(await change(sandbox, back), OLD.version);
       },
       OLD,
@@ -99,29 +93,18 @@ describe("a return to 0.1.0", () => {
         sandbox.edit({ ...OLD, update: { strategy: "Manual" } });
         await sandbox.time.run(MINUTE);
         assert.equal(sandbox.journal?.pinned.version, OLD.version);
-        convert(sandbox);
-        await assertRefused(sandbox, { update: null } as never, /cannot read store format 2/);
+        for (const name of sandbox.world.processes.keys())
+          sandbox.world.releases.stores.set(name, 3);
+        await assertRefused(sandbox, { update: null } as never, /cannot read store format 3/);
         assert.equal(await change(sandbox, NEW), NEW.version);
       },
       OLD,
     ));
-
-  it("needs a task if the build is unknown, and only some builds read the data", () =>
-    settled(
-      5,
-      async (sandbox) => {
-        convert(sandbox);
-        await assertRefused(sandbox, OLD, /create a downgrade QuorateTask/);
-        sandbox.task("down", { downgrade: OLD });
-        assert.equal(await change(sandbox, OLD), OLD.version);
-      },
-      NEW,
-    ));
 });
 
-describe("the operator of 0.3.0", () => {
-  const [NEWEST, BUILD] = [{ version: "0.3.0" }, "0.3.0-aaaaaaaa"];
-  const SKIPS = /skips a minor version after 0\.1\.0: go to 0\.2 first/;
+describe("the operator of 0.7.0", () => {
+  const [NEWEST, BUILD] = [{ version: "0.7.0" }, "0.7.0-aaaaaaaa"];
+  const SKIPS = /skips a minor version after 0\.5\.0: go to 0\.6 first/;
 
   /** Its predecessor, which had another repository, has created the cluster. */
   async function takeOver(
@@ -140,10 +123,10 @@ describe("the operator of 0.3.0", () => {
   }
 
   for (const [tag, how, spec] of [
-    ["0.1.0", "with", OLD],
-    ["0.1.0", "without", {}],
-    ["0.2.0-bbbbbbbb", "with", NEW],
-    ["0.2.0-bbbbbbbb", "without", {}],
+    ["0.5.0", "with", OLD],
+    ["0.5.0", "without", {}],
+    ["0.6.0-bbbbbbbb", "with", NEW],
+    ["0.6.0-bbbbbbbb", "without", {}],
   ] as const)
     it(`restarts no member of ${tag} ${how} spec.version, even after the loss of the journal`, async (test) => {
       const sandbox = await takeOver(test.signal, tag, spec);
@@ -158,7 +141,7 @@ describe("the operator of 0.3.0", () => {
       );
     });
 
-  it("takes members of 0.1.0 through 0.2.0, in both directions", async (test) => {
+  it("takes members of 0.5.0 through 0.6.0, in both directions", async (test) => {
     const sandbox = await takeOver(test.signal, OLD.version, {});
     const newest = { ...NEWEST, image: { repository: "example.org/next" } };
     await assertRefused(sandbox, newest, SKIPS);
@@ -167,14 +150,15 @@ describe("the operator of 0.3.0", () => {
     const image = { repository: "example.org/quorate" };
     assert.equal(await change(sandbox, { ...NEW, image }), NEW.version);
     assert.equal(await change(sandbox, newest), BUILD);
-    await assertRefused(sandbox, { ...OLD, image }, /before 0\.3\.0-aaaaaaaa: go to 0\.2 first/);
+    await assertRefused(sandbox, { ...OLD, image }, /before 0\.7\.0-aaaaaaaa: go to 0\.6 first/);
+    sandbox.task("down", { downgrade: NEW });
     assert.equal(await change(sandbox, { ...NEW, image }), NEW.version);
     assert.equal(await change(sandbox, OLD), OLD.version);
   });
 
   it("still refuses to go back by two versions after the loss of the journal", async (test) => {
     const sandbox = await takeOver(test.signal, BUILD, {});
-    const refusal = /skips a minor version before 0\.3\.0/;
+    const refusal = /skips a minor version before 0\.7\.0/;
     await assertRefused(sandbox, OLD, refusal);
     sandbox.api.store.delete(CONFIG_MAP, at("kv-journal"));
     await assertRefused(sandbox, {}, refusal);
@@ -184,7 +168,7 @@ describe("the operator of 0.3.0", () => {
     const sandbox = await takeOver(test.signal, OLD.version, {});
     sandbox.api.store.delete(CONFIG_MAP, at("kv-journal"));
     await change(sandbox, NEW);
-    assert.equal(sandbox.cluster.status?.image, "example.org/quorate:0.2.0");
+    assert.equal(sandbox.cluster.status?.image, "example.org/quorate:0.6.0");
   });
 
   it("takes the image from the pods if the journal and the StatefulSet are lost", async (test) => {
@@ -196,24 +180,23 @@ describe("the operator of 0.3.0", () => {
     assert.equal(tags(sandbox), OLD.version);
   });
 
-  it("rolls back a failed upgrade from 0.2.0, and returns from a good one without a task", async (test) => {
-    const old = { version: "0.2.0-bbbbbbbb" };
+  it("rolls back a failed upgrade between builds, and returns from a good one without a task", async (test) => {
+    const [old, next] = [{ version: "0.5.0-bbbbbbbb" }, "0.6.0-aaaaaaaa"];
     const sandbox = await takeOver(test.signal, old.version, {});
-    convert(sandbox);
-    sandbox.world.broken.set(BUILD, "it does not start");
-    sandbox.edit({ version: BUILD });
+    sandbox.world.broken.set(next, "it does not start");
+    sandbox.edit({ version: next });
     await sandbox.time.run(4 * MINUTE);
     assert.ok(sandbox.world.isWhole(3));
     assert.equal(tags(sandbox), old.version);
     assert.equal(await change(sandbox, old), old.version);
     sandbox.world.broken.clear();
-    assert.equal(await change(sandbox, { version: "0.3.0-cccccccc" }), "0.3.0-cccccccc");
+    assert.equal(await change(sandbox, { version: "0.6.0-cccccccc" }), "0.6.0-cccccccc");
     assert.equal(await change(sandbox, old), old.version);
   });
 });
 
 it("the operator's version means its build, which a cluster keeps under the next operator", async (test) => {
-  const [first, second] = ["0.2.0-aaaaaaaa", "0.2.0-bbbbbbbb-cccccccc"];
+  const [first, second] = ["0.6.0-aaaaaaaa", "0.6.0-bbbbbbbb-cccccccc"];
   const sandbox = new Sandbox(6);
   const reconciler = sandbox.reconciler();
   const defaults = { ...reconciler.defaults, version: first };
