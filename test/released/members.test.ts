@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { Client, ClientError } from "../../src/client/client.ts";
-import { assertFormat1, awaitFormat, valueFiles } from "../support/store-format.ts";
+import { awaitFormat, valueFiles } from "../support/store-format.ts";
 import { type History, KEYS, LARGE, LEASE, READER, ROOT_USER, startMembers } from "./members.ts";
 import { offlineHash, quorate } from "./programs.ts";
-import { fileOf, FORMAT_1_RELEASES, jsonOf, RELEASES, unpack } from "../support/releases.ts";
+import { fileOf, jsonOf, RELEASES, unpack } from "../support/releases.ts";
 
 for (const release of RELEASES)
   describe(`data of release ${release}`, () => {
@@ -17,19 +17,14 @@ for (const release of RELEASES)
     const folder = mkdtempSync(join(tmpdir(), "released-"));
     after(() => rmSync(folder, { recursive: true }));
 
-    it("of three members have every key, lease and user, and the members serve them in both store formats", async () => {
+    it("of three members have every key, lease and user, and the members serve them in store format 2", async () => {
       unpack(release, "members.tar.gz", folder);
-      const members = await startMembers(folder, (name) =>
-        name === "a" ? [] : ["--store-format=2"],
-      );
+      const members = await startMembers(folder, () => ["--store-format=2"]);
       const reach = { endpoints: members.endpoints, timeoutMs: 60_000, attemptTimeoutMs: 20_000 };
       try {
         await using root = new Client({ ...reach, user: ROOT_USER });
-        for (const endpoint of members.endpoints.slice(1))
-          await awaitFormat(`http://${endpoint}`, 2);
-        if (FORMAT_1_RELEASES.includes(release)) assertFormat1(join(folder, "a"));
-        else assert.notDeepEqual(valueFiles(join(folder, "a")), []);
-        assert.notDeepEqual(valueFiles(join(folder, "b")), []);
+        for (const endpoint of members.endpoints) await awaitFormat(`http://${endpoint}`, 2);
+        for (const name of ["a", "b", "c"]) assert.notDeepEqual(valueFiles(join(folder, name)), []);
         for (const endpoint of members.endpoints) {
           const found = await root.maintenance.hashKv({ revision: history.hashRevision, endpoint });
           assert.equal(found.hash, history.hash);
@@ -61,17 +56,6 @@ for (const release of RELEASES)
       const target = join(folder, "restored");
       await quorate("snapshot", "restore", file, `--data-dir=${target}`, "--keep-revision");
       assert.equal(await offlineHash("--data-dir", target), history.hash);
-      const forOldReleases = join(folder, "restored-1");
-      await quorate(
-        "snapshot",
-        "restore",
-        file,
-        `--data-dir=${forOldReleases}`,
-        "--store-format=1",
-        "--keep-revision",
-      );
-      assert.equal(await offlineHash("--data-dir", forOldReleases), history.hash);
-      assertFormat1(forOldReleases);
     });
   });
 

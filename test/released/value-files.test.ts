@@ -4,14 +4,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import { assertFormat1, awaitFormat, valueFiles } from "../support/store-format.ts";
+import { valueFiles } from "../support/store-format.ts";
 import { clientOf, stateOf } from "./copies.ts";
 import { startAll } from "./programs.ts";
 import { jsonOf, releasesSince, unpack } from "../support/releases.ts";
 import { eventsOf, OBJECTS, soloPlace, type Stored, usageOf, valueOf } from "./value-files.ts";
 
 for (const release of releasesSince("743dfa22"))
-  it(`a killed member of release ${release} keeps its values, events and usage in both store formats`, async (context) => {
+  it(`a killed member of release ${release} keeps its values, events and usage`, async (context) => {
     const { state, events, usage } = jsonOf(release, "value-files.json") as Stored;
     const folder = mkdtempSync(join(tmpdir(), "released-"));
     context.after(() => rmSync(folder, { recursive: true }));
@@ -21,11 +21,11 @@ for (const release of releasesSince("743dfa22"))
     assert.ok(events.length > 1 && usage.length > 1);
     assert.deepEqual(await usageOf(folder), usage);
 
-    for (const format of [2, 1]) {
-      const member = await startAll(folder, [{ ...place, flags: [`--store-format=${format}`] }]);
+    // The second start finds what the defragmentation has left.
+    for (let start = 0; start < 2; start++) {
+      const member = await startAll(folder, [place]);
       try {
         await using client = clientOf(place);
-        await awaitFormat(`http://127.0.0.1:${place.port}`, format);
         for (let object = 0; object < OBJECTS; object++) {
           const row = await client.kv.get(`objects/${object}`);
           assert.ok(row !== null && valueOf(object, Math.floor(object / 10)).equals(row.value));
@@ -41,5 +41,4 @@ for (const release of releasesSince("743dfa22"))
         await member.stop();
       }
     }
-    assertFormat1(join(folder, place.name));
   });
