@@ -5,7 +5,7 @@ import { reconcileBackup } from "../../../operator/backup/reconcile-backup.ts";
 import { JOB, QUORATE_BACKUP, QUORATE_BACKUP_STORE } from "../../../operator/kube/resources.ts";
 import { Holds } from "./holds.ts";
 import { keepActive } from "./jobs.ts";
-import { at } from "./problems.ts";
+import { at, movedByOtherOperator } from "./problems.ts";
 import { CLUSTER } from "./sandbox.ts";
 import { MINUTE, seatOf, settled } from "./settled.ts";
 import { made } from "./theme-backups.ts";
@@ -87,4 +87,12 @@ it("two restores of a deleted backup wait for it ten minutes in all, since no re
     assert.deepEqual(await phasesAfter(9 * MINUTE), ["Running", "Pending"]);
     assert.deepEqual(await phasesAfter(MINUTE), ["Failed", "Failed"]);
     assert.match(sandbox.taskStatus("second").message, /there is no QuorateBackup nightly/);
+  }));
+
+it("a cluster of an unsupported release is backed up all the same", () =>
+  settled(1, async (sandbox) => {
+    await movedByOtherOperator("0.4.0")(sandbox);
+    await sandbox.time.until("it is stalled", MINUTE, () => sandbox.condition("Stalled") === "True");
+    await beginLate(sandbox);
+    assert.equal(sandbox.api.store.all(JOB).length, 1);
   }));
