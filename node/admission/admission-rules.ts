@@ -204,7 +204,7 @@ function mustYield(
   return voters.filter(isOnSide).length < majority(voters.length);
 }
 
-/** Returns the peer's voters. A peer of an earlier release reports none, so it is assumed to vote with this member's voters. */
+/** Returns the peer's voters. A peer without a member list reports none, and is assumed to vote with this member's voters. */
 function votersOf({ from, standing }: Handshake, own: Standing): readonly bigint[] {
   const voters = standing?.voters ?? [];
   return voters.length > 0 ? voters : [...new Set([...own.voters, from])];

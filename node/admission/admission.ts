@@ -23,7 +23,6 @@
  */
 import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import type { Handshake, Sighting, Standing } from "../../src/api/gen/peer.ts";
-import { supports } from "../../src/base/releases.ts";
 import type { Contradiction } from "../../src/raft/contradiction.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { describePeer } from "../peer/calls.ts";
@@ -167,8 +166,8 @@ export class Admission {
   /** Returns why this member rejects the peer that sent `theirs` on `stream`, or an empty string if it accepts the peer. */
   meet(theirs: Handshake, stream: object): string {
     const refusal = this.#refusalOf(theirs);
-    // A peer that is not admitted yet is not recorded. A peer of an earlier release has no standing, and counts as admitted.
-    if (refusal === "" && theirs.standing?.admitted !== false) this.#hear(theirs, stream);
+    // A peer that is not admitted yet is not recorded.
+    if (refusal === "" && theirs.standing?.admitted === true) this.#hear(theirs, stream);
     return refusal;
   }
 
@@ -183,13 +182,11 @@ export class Admission {
   }
 
   /** Whether this member is in a state to take messages or a snapshot from that peer. Unlike `hears`, it records no sighting. */
-  accepts({ from, protocolMax }: Handshake): boolean {
+  accepts({ from }: Handshake): boolean {
     const { conflictingHandshake, memberListRequest } = this.#peer(from);
     // A blank member waits for the peer's member list, which may show that the member must be suspended.
     const awaitsMemberList = this.#isBlank && memberListRequest === "pending";
-    if (!this.isAdmitted || conflictingHandshake !== null || awaitsMemberList) return false;
-    // A peer of an earlier release knows nothing of suspensions, and would count a suspended member toward a majority.
-    return !this.isSuspended || supports(protocolMax, "suspension") === true;
+    return this.isAdmitted && conflictingHandshake === null && !awaitsMemberList;
   }
 
   onStreamClosed(id: bigint, stream: object): void {
@@ -268,7 +265,7 @@ export class Admission {
     return this.#own.describe(this.#state.kind === "admitted");
   }
 
-  /** Returns the verdict on a handshake, or null if the peer's release reports no standing. */
+  /** Returns the verdict on a handshake, or null if it has no standing. */
   #judge({ from, standing, sighting }: Handshake): Verdict | null {
     if (standing === null) return null;
     // Each member's standing is paired with what the other one has seen of it.
@@ -403,8 +400,8 @@ export class Admission {
   }
 
   /**
-   * Asks a peer for its member list, to learn whether this blank member has run before. A peer of an earlier release has no
-   * sightings, but its list has the client URLs of each member that has run.
+   * Asks a peer for its member list, to learn whether this blank member has run before. A peer may have lost its
+   * sightings, or have none yet, but its list has the client URLs of each member that has run.
    */
   #maybeAskForMembers(peer: KnownPeer, [url]: readonly string[]): void {
     if (!this.#isBlank || peer.memberListRequest !== "no" || url === undefined) return;

@@ -130,9 +130,8 @@ function memberVersions({
 }: Pick<ClusterVersionContext, "identity" | "machine" | "links">): (MinorVersion | null)[] {
   const peers = machine.members.list().filter(({ id }) => id !== identity.memberId);
   const versions = peers.map(({ id }) => links.etcdVersionOf(id as MemberId));
-  // A connected peer that reports no version ("") runs one of Quorate's first releases.
   return [ETCD_VERSION, ...versions].map((version) =>
-    version === null ? null : minorOf(version === "" ? FIRST_CLUSTER_VERSION : version),
+    version === null ? null : minorOf(version),
   );
 }
 

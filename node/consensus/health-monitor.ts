@@ -4,8 +4,7 @@
  *
  * At each heartbeat, the member measures four delays: of its event loop (`process`), of its `disk`, of a round trip to a quorum
  * (`network`), and of a round trip to the leader (`leaderLink`). Members send each other these delays in reports. Each report
- * also echoes the send time of the last report from its receiver, which gives the round-trip time. Members of release 0.1.0 send
- * no reports, and so never count as healthy peers.
+ * also echoes the send time of the last report from its receiver, which gives the round-trip time.
  *
  * A leader gives up leadership if its data is outvoted, and in three more cases:
  * - It is impaired: one of its delays has been much longer than those of a quorum of its peers for some time.
@@ -171,25 +170,13 @@ export class HealthMonitor {
       performance.now() - received.atMs > this.#context.config.electionMs
     )
       return null;
-    const { state, isImpaired, leader } = received.report;
     // A state that this release does not know counts as slow.
-    if (state !== "") return toMemberState(state) ?? "slow";
-    // A peer of 0.2.0 reports no state, so its state is inferred.
-    if (leader === NO_MEMBER) return "leaderless";
-    return isImpaired ? "slow" : "serving";
+    return toMemberState(received.report.state) ?? "slow";
   }
 
-  /**
-   * Whether the peer is connected, and can serve the calls of clients that this member forwards to it. The releases that can do
-   * so are those that report a state.
-   */
+  /** Whether the peer is connected and has sent a report, so that this member can forward the calls of clients to it. */
   takesCalls(peer: MemberId): boolean {
-    if (this.#context.links.activeSinceMs(peer) === null) return false;
-    return (this.#receivedReports.get(peer)?.report.state ?? "") !== "";
-  }
-
-  takesTokenFacts(peer: MemberId): boolean {
-    return this.#receivedReports.get(peer)?.report.takesTokenFacts === true;
+    return this.#context.links.activeSinceMs(peer) !== null && this.#receivedReports.has(peer);
   }
 
   /** Returns the round-trip time of a call that goes to the peer, and from there to the peer's leader. */

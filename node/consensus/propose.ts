@@ -12,9 +12,7 @@ import {
   commandName,
   encodeCommand,
   INTERNAL_ORIGIN,
-  type Origin,
-} from "../../src/state-machine/command.ts";
-import type { Write } from "../../src/state-machine/portable-write.ts";
+  type Origin, type Write } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
 import { EntryKind } from "../../src/raft/types.ts";
 import type { MemberStats } from "../stats/stats.ts";

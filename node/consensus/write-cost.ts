@@ -5,7 +5,7 @@
 import { toKey } from "../../src/base/bytes.ts";
 import type { RequestOp } from "../../src/api/gen/kv.ts";
 import { assumedValueBytesOf } from "../../src/mvcc/key-sizes.ts";
-import type { Write } from "../../src/state-machine/portable-write.ts";
+import type { Write } from "../../src/state-machine/command.ts";
 import { toRangeEnd } from "../../src/state-machine/range-end.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 

@@ -13,7 +13,6 @@ import {
   storedFollow,
 } from "../../src/api/gen/command.ts";
 import { type Client, LogGoneError } from "../../src/client/client.ts";
-import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
 import { standbyReaderName } from "../consensus/log-readers.ts";
 import { linearize } from "../consensus/propose.ts";
 import { connectToOtherCluster } from "./connection.ts";
@@ -32,17 +31,11 @@ export async function beginFollowing(context: StandbyContext): Promise<void> {
     throw preconditionError(
       "no cluster has taken over from this one by a switch, which would have frozen it",
     );
-  // Look for members whose release cannot follow a cluster, or is unknown.
-  const unsupportedMembers = membersWithout(context, ENTRY_RULES.follow, "includeUnknown");
-  if (unsupportedMembers.length > 0)
-    throw preconditionError(
-      `upgrade ${unsupportedMembers.join(", ")} first, or start any of them that are not running`,
-    );
   const client = await connectToOtherCluster(context.config.follow);
   try {
     const status = await statusOfOther(client);
     if (status === null)
-      throw preconditionError("--follow-endpoints points to etcd, or to an older Quorate release");
+      throw preconditionError("--follow-endpoints points to etcd, not to Quorate");
     const { follow, header } = status;
     // The other cluster's record of its takeover. The `ended…` fields say where in its own log it stopped following this cluster.
     const takeover = follow ?? storedFollow();

@@ -8,16 +8,14 @@
 import { toError } from "../../src/api/api-errors.ts";
 import { bumpAt } from "../../src/api/bump-revision.ts";
 import { describeRivalFreeze } from "../../src/api/freeze-alarm.ts";
-import { encodePromotion, FollowAction } from "../../src/api/gen/command.ts";
+import { encodePromotion } from "../../src/api/gen/command.ts";
 import type { FollowPromoteResponse } from "../../src/api/gen/follow.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
-import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
 import { proposeInternal } from "../consensus/propose.ts";
 import type { Connection } from "./connection.ts";
 import type { StandbyContext } from "./context.ts";
 import { findFreeze } from "./freeze.ts";
-import { proposeChange } from "./propose-change.ts";
 
 /** How long to wait for the followed cluster's answer. The wait is short, because that cluster is probably lost. */
 const ANSWER_MS_MAX = 1_000;
@@ -46,22 +44,6 @@ export async function promote(
     hasReachedFollowed ? NOT_FROZEN_WARNING : NEVER_REACHED_WARNING,
     ...(wasReplaced ? [REPLACED_WARNING] : []),
   ];
-  // An older release cannot apply the entry that raises the revision, so look for members that run one. Members whose release is
-  // unknown because they are down do not count, so that they cannot prevent the raise. If such a member returns with an older
-  // release, it is rejected until it is upgraded.
-  const lacking = membersWithout(context, ENTRY_RULES.promotion, "skipUnknown");
-  if (lacking.length > 0) {
-    // Only stop following, which every release can apply.
-    await proposeChange(context, { action: FollowAction.end });
-    warnings.push(
-      `The revision was not raised, because an older release is running on ${lacking.join(", ")}. Revisions that clients have seen in the other cluster will be reused: restart those clients.`,
-    );
-    return {
-      revision: context.machine.following.record.endedRevision,
-      raisedRevision: 0,
-      warnings,
-    };
-  }
   // The entry carries the number, so that no member reads its own clock.
   const bumpRevision = bumpAt(context.machine.store.revision, Date.now());
   const body = Buffer.from(encodePromotion({ bumpRevision }));

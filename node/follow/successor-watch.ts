@@ -20,7 +20,6 @@ import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { ClientError } from "../../src/client/error.ts";
 import { isStreamRetryable } from "../../src/client/retry.ts";
-import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
 import { linearize } from "../consensus/propose.ts";
 import { raiseAlarm } from "../consensus/raise-alarm.ts";
 import type { StandbyContext } from "./context.ts";
@@ -162,7 +161,10 @@ export class SuccessorWatch {
     const other = await askRole(config.follow, signal);
     if (!(await this.#takesWrites(signal))) return null;
     const { record } = this.#context.machine.following;
-    if (isSuccessor(other, identity.clusterId, record)) return await this.#maybeYieldTo(other);
+    if (isSuccessor(other, identity.clusterId, record)) {
+ await this.#maybeYieldTo(other);
+ return null;
+}
     // A rival takes writes although this cluster has taken over from it, or although both took over from the same cluster.
     if (!isRival(other, identity.clusterId, record)) return null;
     return await this.#maybeFreezeRival(other.clusterId, signal);
@@ -179,24 +181,17 @@ export class SuccessorWatch {
     return !signal.aborted && !alarms.isFrozen && !following.isActive;
   }
 
-  /** Freezes this cluster if `other` is its successor. Returns a doubt instead if a member's release does not know freezes. */
-  async #maybeYieldTo(other: FollowRoleResponse): Promise<Doubt | null> {
+  /** Freezes this cluster if `other` is its successor. */
+  async #maybeYieldTo(other: FollowRoleResponse): Promise<void> {
     const { identity, logger, machine } = this.#context;
-    if (!isSuccessor(other, identity.clusterId, machine.following.record)) return null;
+    if (!isSuccessor(other, identity.clusterId, machine.following.record)) return;
     const successorId = other.clusterId.toString(16);
-    // A member whose release is unknown does not prevent the freeze.
-    const olderMembers = membersWithout(this.#context, ENTRY_RULES.follow, "skipUnknown");
-    if (olderMembers.length > 0) {
-      const text = `the cluster ${successorId} has taken over from this one, whose members ${olderMembers.join(", ")} cannot be frozen: stop this cluster`;
-      return { kind: "writes", text };
-    }
     // A freeze is a CORRUPT alarm with the freeze's ID in place of a member's: see src/api/freeze-alarm.ts.
     await raiseAlarm(this.#context, AlarmType.corrupt, freezeIdOf(other));
     logger.error(
       { by: successorId },
       "another cluster has taken over from this one, which is frozen now",
     );
-    return null;
   }
 
   /** Freezes a rival if it is the predecessor. Otherwise returns a doubt that says why it still takes writes. */

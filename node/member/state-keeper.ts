@@ -193,7 +193,7 @@ export class StateKeeper implements States {
     // A member is behind only if some peer is ready. The leader never is behind, however long its first commit takes.
     this.#isBehind =
       nowMs >= this.#catchUpDeadlineMs && ready.length > 0 && !this.#context.isLeader();
-    // A ready peer cannot stand in if it is disconnected, or if its release cannot serve forwarded calls.
+    // A ready peer cannot stand in if it is disconnected.
     const candidates = ready.filter((peer) => health.takesCalls(peer));
     for (const peer of candidates) paths.maybeCheck(peer);
     this.#standIn = this.#nearest(candidates.filter((peer) => !paths.isDoubted(peer)));

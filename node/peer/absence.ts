@@ -5,8 +5,6 @@
  * Two streams connect this member with the peer: the incoming one, which the peer opens, and the outgoing one. A refusal here is
  * a refused TCP connection.
  */
-import type { Handshake } from "../../src/api/gen/peer.ts";
-import { supports } from "../../src/base/releases.ts";
 import { RETRY_FIRST_MS } from "./dialer.ts";
 
 /**
@@ -24,8 +22,8 @@ export class Absence {
   #incoming: object | null = null;
   /** Whether the peer has accepted the outgoing stream, and that stream is still open. */
   #isOutgoingOpen = false;
-  /** Whether the peer's release allows an early election. If it does not, refusals are not counted. */
-  #mayBeReplaced = false;
+  /** Whether the peer has ever opened a stream. Until then, refusals are not counted. */
+  #hasRun = false;
   /** How many attempts in a row to connect were refused since the last connection was closed. */
   #refusals = 0;
 
@@ -35,9 +33,9 @@ export class Absence {
     this.#onDisconnected = onDisconnected;
   }
 
-  onIncoming(stream: object, { protocolMax }: Handshake): void {
+  onIncoming(stream: object): void {
     this.#incoming = stream;
-    this.#mayBeReplaced = supports(protocolMax, "earlyElection") === true;
+    this.#hasRun = true;
     this.#refusals = 0;
   }
 
@@ -62,7 +60,7 @@ export class Absence {
     const wasOutgoingOpen = this.#isOutgoingOpen;
     this.#isOutgoingOpen = false;
     if (this.#incoming === null) {
-      this.#refusals = isRefused && this.#mayBeReplaced ? this.#refusals + 1 : 0;
+      this.#refusals = isRefused && this.#hasRun ? this.#refusals + 1 : 0;
       this.#onDisconnected(this.#refusals);
     }
     if (wasOutgoingOpen) return Math.min(this.#redialMs, RETRY_FIRST_MS);

@@ -110,8 +110,6 @@ export class PeerCalls {
     const turnEnded = new Promise<void>((resolve) => setImmediate(resolve));
     const answer = turnEnded.then(() => {
       if (this.#renewals.get(user)?.ids === ids) this.#renewals.delete(user);
-      // `tellsHolders` promises that this member reports the holders separately (`lease-holders.ts`). Older releases leave it
-      // false, and the leader then records their renewals without a client.
       return this.ask(leader, Peer.leaseRenew, {
         ids,
         tellsHolders: true,

@@ -4,9 +4,8 @@
  * ```
  * message = tag of the field 2047, 2 bytes | CRC-32 of the rest, 4 bytes LE | the other fields
  * ```
- * Releases before 0.5.0 skip it as an unknown field. So a member sends it on every connection that it opens without TLS, even
- * before the peer has answered. The peer answers with a checksum if the request had one. The header of a snapshot and the
- * replies to `Peer.Snapshot` are few, and have one with TLS too.
+ * A member sends it on every connection that it opens without TLS. The peer answers with a checksum if the request had one.
+ * The header of a snapshot and the replies to `Peer.Snapshot` are few, and have one with TLS too.
  */
 import { DecodeError } from "../../src/api/reader.ts";
 import { resumeWriter } from "../../src/api/writer.ts";

@@ -43,15 +43,11 @@ export function makeHandshake(
   });
 }
 
-/**
- * Returns why this member rejects a peer with the handshake `theirs`, or "" if it accepts the peer. `protocolNeeded` is the
- * lowest version of the protocol with which a member can apply the log.
- */
+/** Returns why this member rejects a peer with the handshake `theirs`, or "" if it accepts the peer. */
 export function refusalOf(
   self: Identity,
   theirs: Handshake,
   isRemoved: (id: MemberId) => boolean,
-  protocolNeeded: number = PROTOCOL_MIN,
 ): string {
   if (theirs.clusterId !== self.clusterId) {
     return `it belongs to cluster ${theirs.clusterId.toString(16)}, this member to ${self.clusterId.toString(16)}`;
@@ -64,11 +60,10 @@ export function refusalOf(
   if (theirs.from === self.memberId) return "it has the ID of this member";
   if (isRemoved(theirs.from as MemberId)) return REMOVED_REFUSAL;
   if (isUnsupported(theirs.version)) return unsupportedPeer(theirs.from, theirs.version);
-  const protocolMin = Math.max(PROTOCOL_MIN, protocolNeeded);
-  if (theirs.protocolMin > PROTOCOL_MAX || theirs.protocolMax < protocolMin) {
+  if (theirs.protocolMin > PROTOCOL_MAX || theirs.protocolMax < PROTOCOL_MIN) {
     const them = `member ${theirs.from.toString(16)} of version ${theirs.version}`;
     const us = `member ${self.memberId.toString(16)} of version ${QUORATE_VERSION}`;
-    return `${them} speaks peer protocol ${theirs.protocolMin} to ${theirs.protocolMax}, ${us} speaks ${protocolMin} to ${PROTOCOL_MAX}`;
+    return `${them} speaks peer protocol ${theirs.protocolMin} to ${theirs.protocolMax}, ${us} speaks ${PROTOCOL_MIN} to ${PROTOCOL_MAX}`;
   }
   return "";
 }

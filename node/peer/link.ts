@@ -182,7 +182,7 @@ export class Link {
     return this.#route;
   }
 
-  /** The etcd version that the peer serves; empty if its build does not report it, null while it is not connected. */
+  /** The etcd version that the peer serves; null while it is not connected. */
   get etcdVersion(): string | null {
     return this.#connected ? this.#etcdVersion : null;
   }
@@ -300,7 +300,7 @@ export class Link {
    * other URLs than the member list has, all are tried in turn.
    */
   onPeerHandshake(theirs: Handshake, stream: object): void {
-    this.#absence.onIncoming(stream, theirs);
+    this.#absence.onIncoming(stream);
     this.#reportedUrls = arePeerUrls(theirs.peerUrls) ? theirs.peerUrls : [];
     if (this.#retryTimer === null) return;
     clearTimeout(this.#retryTimer);

@@ -146,7 +146,7 @@ export class Links {
     for (const link of this.#links.values()) link.announce();
   }
 
-  /** The etcd version that a peer serves; empty if its build does not report it, null while it is not connected. */
+  /** The etcd version that a peer serves; null while it is not connected. */
   etcdVersionOf(peer: MemberId): string | null {
     return this.#links.get(peer)?.etcdVersion ?? null;
   }

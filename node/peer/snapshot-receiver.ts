@@ -3,11 +3,9 @@
  * as a header, chunks of data, and a last chunk. The receiver acknowledges the offset that it has reached, so that the sender can
  * limit its speed, and can resume on a new stream if the old one breaks.
  */
-import { createHash, type Hash } from "node:crypto";
 import { checkRecord } from "../../src/backend/record.ts";
 import { isLarge } from "../../src/backend/values/summary.ts";
 import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
-import { equalBytes } from "../../src/base/bytes.ts";
 import { crc32 } from "../../src/base/checksum.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
@@ -56,8 +54,6 @@ export class SnapshotReceiver {
   readonly #target: SnapshotTarget;
   readonly #logger: Logger;
   readonly #unpacker = new RowUnpacker();
-  /** Only for a sender before 0.5.0. */
-  #hash: Hash | null = null;
   readonly #deadline = new ProgressDeadline(({ message }) => this.abort(message));
   #header: SnapshotHeader | null = null;
   #store: NewStore | null = null;
@@ -176,7 +172,6 @@ export class SnapshotReceiver {
     if (refusal !== "") throw new QuorateError("failedPrecondition", refusal);
     this.#header = header;
     this.#target.copy?.onSnapshotBegun(performance.now());
-    if (!header.maySkipDigest) this.#hash = createHash("sha256");
     this.#progress.totalBytes = header.size;
     const { backend, path } = await this.#target.open(header);
     this.#store = { backend, path, batches: new BatchWriter(backend) };
@@ -193,7 +188,6 @@ export class SnapshotReceiver {
         `the snapshot from a peer is damaged at byte ${this.#offset}`,
       );
     }
-    this.#hash?.update(chunk.data);
     this.#offset += chunk.data.length;
     for (const [key, value] of this.#unpacker.add(chunk.data)) {
       // Opening the store does not read its value files, so this is the only check of what the peer's disk has returned.
@@ -219,8 +213,7 @@ export class SnapshotReceiver {
       throw new QuorateError("corruption", "the snapshot from a peer has no header");
     // A chunk with data is not the last one, whatever a flipped bit says.
     const leftBytes = chunk.data.length + this.#unpacker.unfinishedBytes;
-    const isWhole = chunk.offset === this.#offset && leftBytes === 0;
-    if (!isWhole || (this.#hash !== null && !equalBytes(chunk.digest, this.#hash.digest()))) {
+    if (chunk.offset !== this.#offset || leftBytes !== 0) {
       throw new QuorateError(
         "corruption",
         "the snapshot from a peer is damaged: its checksum does not match",
@@ -245,9 +238,8 @@ export class SnapshotReceiver {
     const isPremature = this.#streamAwaitingOffset !== null && !isHandedOver;
     if (this.#ended || isPremature) return;
     this.#acknowledgedOffset = this.#offset;
-    const skipsDigest = this.#header?.maySkipDigest === true;
     this.#replyStream.reply(
-      snapshotReply({ offset: this.#offset, complete: isHandedOver, skipsDigest }),
+      snapshotReply({ offset: this.#offset, complete: isHandedOver, skipsDigest: true }),
     );
   }
 

@@ -4,17 +4,15 @@
  * chunks that the peer lacks.
  *
  * A chunk is one message. Each stream begins with a chunk that has the header. Chunks with rows of the store follow, and the last
- * chunk has the digest of all rows, if the peer needs it. The peer's last reply says `complete`.
+ * chunk has no data. The peer's last reply says `complete`.
  *
  * `SnapshotSender` implements the protocol on any stream. With `send-snapshot.ts`, the leader opens the streams to a
  * member that is far behind. A member that rebuilds damaged data opens the stream itself (`rpc/peers/rebuild-service.ts`).
  */
-import { createHash, type Hash } from "node:crypto";
 import { encodeSnapshotChunk, snapshotChunk } from "../../src/api/gen/peer.ts";
 import type { SnapshotChunk, SnapshotHeader, SnapshotReply } from "../../src/api/gen/peer.ts";
 import type { BackendRow, BackendView } from "../../src/backend/backend.ts";
 import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
-import { EMPTY } from "../../src/base/bytes.ts";
 import { crc32 } from "../../src/base/checksum.ts";
 import { deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -46,8 +44,6 @@ interface Unacknowledged {
 export class SnapshotSender {
   readonly #header: SnapshotHeader;
   readonly #lastReplySeconds: number;
-  /** Null once the peer has said that it needs no digest. */
-  #hash: Hash | null = createHash("sha256");
   readonly #deadline = new ProgressDeadline((error) => this.fail(error));
   readonly #controlGroup = new ControlGroup();
   /** Slows the transfer down by how long this thread has waited for a processor, so that clients still get their share. */
@@ -59,7 +55,7 @@ export class SnapshotSender {
   #acknowledgedOffset = 0;
   /** Chunks before this offset may still be queued in a broken stream, so their buffers must not return to the pool. */
   #reusableFromOffset = 0;
-  /** Whether the peer has said that it can resume on another stream. Older releases cannot. */
+  /** Whether the peer has replied, and so has a transfer that another stream can resume. */
   #isResumable = false;
   /** True from the break of a stream until the peer has said where the next stream continues. */
   #isBroken = false;
@@ -80,7 +76,7 @@ export class SnapshotSender {
   attach(pipe: SnapshotPipe): void {
     this.#pipe = pipe;
     const header = { ...this.#header, resumes: this.#isBroken, maySkipDigest: true };
-    // Neither the chunks' CRCs nor the digest cover the header.
+    // The chunks' CRCs do not cover the header.
     pipe(Buffer.from(withChecksum(encodeSnapshotChunk(snapshotChunk({ header })))));
   }
 
@@ -97,8 +93,7 @@ export class SnapshotSender {
         reading.catch(() => {}); // thrown when it is awaited
         for (const chunkRows of splitForChunks(slice)) await this.#sendRows(chunkRows, view);
       }
-      const digest = this.#hash?.digest() ?? EMPTY;
-      this.#send(snapshotChunk({ offset: this.#nextOffset, last: true, digest }));
+      this.#send(snapshotChunk({ offset: this.#nextOffset, last: true }));
       this.#hasSentAll = true;
       await this.#waitUntil(() => this.#isComplete);
       return this.#nextOffset;
@@ -117,8 +112,7 @@ export class SnapshotSender {
     }
     this.#acknowledgedOffset = Math.max(this.#acknowledgedOffset, reply.offset);
     this.#dropChunksBefore(reply.offset);
-    this.#isResumable = reply.resumable;
-    if (reply.skipsDigest) this.#hash = null;
+    this.#isResumable = true;
     this.#isComplete ||= reply.complete;
     // The first reply on a new stream says where to continue, so repeat the chunks that are still unacknowledged.
     if (this.#isBroken && !this.#isComplete)
@@ -152,7 +146,6 @@ export class SnapshotSender {
 
   async #sendRows(rows: readonly BackendRow[], view: BackendView): Promise<void> {
     const data = await packRows(rows, (reads) => view.readMany(reads));
-    this.#hash?.update(data);
     this.#send(snapshotChunk({ offset: this.#nextOffset, data, checksum: crc32(data) }));
     this.#nextOffset += data.length;
     giveBuffer(data);

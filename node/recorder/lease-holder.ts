@@ -29,7 +29,7 @@ export interface Span {
 
 /** A client's connection to this member or to a peer. */
 export class ClientConnection {
-  /** The member to which the client is connected; 0 for clients of older members, which do not report their clients. */
+  /** The member to which the client is connected; 0 if the client is unknown. */
   readonly member: bigint;
   readonly address: string;
   /** The common name of the client's certificate. Empty if it has none, or if the client is connected to another member. */

@@ -32,7 +32,7 @@ const KEY_BYTES_MAX = 2_048;
 const REVOKERS_MAX = 10_000;
 /** All clients of a Unix socket have this address, so the end of one such connection does not show which client has left. */
 const NO_ADDRESS = ":0";
-/** Stands for a client that is not known, such as a client of a peer with an older release, which does not report its clients. */
+/** Stands for a client that is not known. */
 const UNKNOWN_CLIENT = new ClientConnection(0n, "", "");
 /** The remaining seconds of a lease that has ended. */
 const NO_TIME_LEFT = -1;
@@ -117,11 +117,6 @@ export class LeaseHolders {
   onRenewedAt(lease: LeaseView, connection: ClientConnection, user: string, nowMs: number): void {
     ensureOwnHolder(lease, connection, user).renew(connection, user, lease.ttl * 1000, nowMs);
     this.#news.queueLease(lease);
-  }
-
-  /** Called for a renewal that a peer with an older release has forwarded. Such a peer does not name the client. */
-  onRenewedByOlderMember(id: bigint): void {
-    this.onRenewed(id, UNKNOWN_CLIENT, "");
   }
 
   /** Called when a renewal was rejected for lack of permission. This is noted only if the renewal came from the holder's host. */

@@ -4,7 +4,7 @@
  * ended leases, and the sender's outages: the periods in which it could not renew leases.
  *
  * Changes are queued, and sent in rounds of one message to each peer. A message has ages instead of times, so the members' clocks
- * need not agree. The news travels with the Raft messages, and older members ignore it. Lost news is not sent again, because the
+ * need not agree. The news travels with the Raft messages. Lost news is not sent again, because the
  * next renewal repeats it.
  *
  * A new leader may have been down when the leases were last renewed. So after a leader change, each member sends a recap: news of

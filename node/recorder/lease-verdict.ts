@@ -36,9 +36,7 @@ export function judgeEnding(ending: Ending, outages: LeaseOutages): Verdict {
   if (holder.rejectedMs !== null) return withoutBlame("rejected");
   const blame = blameCluster(ending, holder, outages);
   if (blame !== null) return { reason: blame.fault, blame };
-  const { member, closedMs } = holder.connection;
-  // Member ID 0 stands for a member with an older release, which does not report whether its clients are still connected.
-  if (member === 0n) return withoutBlame("unknown");
+  const { closedMs } = holder.connection;
   return withoutBlame(closedMs === null ? "clientSilent" : "disconnected");
 }
 

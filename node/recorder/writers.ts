@@ -14,7 +14,7 @@ import { fromKey, type Key, toKey } from "../../src/base/bytes.ts";
 import { withoutPort } from "../../src/base/urls.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
 import { weightOf, WriteLoad } from "../../src/reports/writers-load.ts";
-import type { Write } from "../../src/state-machine/portable-write.ts";
+import type { Write } from "../../src/state-machine/command.ts";
 import type { OpReply } from "../../src/state-machine/reply.ts";
 import { Heaviest } from "./heaviest.ts";
 import { type Place, Places } from "./key-place.ts";

@@ -20,7 +20,6 @@ export type FollowErrorName =
   | "switchEnded"
   | "gap"
   | "diverged"
-  | "downgrade"
   | "logOfStandby"
   | "unreachable"
   | "stale"
@@ -43,11 +42,6 @@ export const FOLLOW_ERRORS: Readonly<Record<FollowErrorName, ApiError>> = {
   /** For an entry or a revision of the source that skips one. The source is then read again after the stored position. */
   gap: quorateError(precondition, "the source's next entry or revision is missing"),
   diverged: quorateError(precondition, "the data no longer match those of the followed cluster"),
-  /** For a request to downgrade the cluster. */
-  downgrade: quorateError(
-    precondition,
-    "the log has entries of a cluster that follows another one, which older releases cannot apply: downgrade once it no longer has them",
-  ),
   /** See src/api/freeze-alarm.ts. */
   frozen: quorateError(
     precondition,

@@ -39,7 +39,7 @@ function causeOf(end: End): string {
     case "unknown":
       return end.holder === null
         ? `Expired after ${ttl}. Its client is unknown, because the lease had not been renewed since the leader's process started.`
-        : `Expired after ${ttl}. Its client is unknown, because it was connected to a member that runs an older release.`;
+        : `Expired after ${ttl}. Its client is unknown, because the member to which it was connected did not report it.`;
   }
 }
 

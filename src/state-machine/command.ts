@@ -8,6 +8,7 @@
  * comes from. It has the fields `user` (2), `auth_revision` (3), and `own` (12), except those that are zero. It is empty for
  * requests of clients while authentication is off. The kind says which request follows, such as a put (see `CommandField`).
  */
+import type { CommandKind } from "../api/gen/command.ts";
 import type { TxnRequest } from "../api/gen/kv.ts";
 import { assert, assertDefined } from "../base/assert.ts";
 import { SlabAllocator } from "../base/slabs.ts";
@@ -217,3 +218,6 @@ export function holdsPut(request: TxnRequest): boolean {
     return op?.kind === "requestTxn" && holdsPut(op.value);
   });
 }
+
+/** A command that changes keys. */
+export type Write = Extract<CommandKind, { kind: "put" | "deleteRange" | "txn" }>;

@@ -42,10 +42,7 @@ export interface ChangePoint {
 /** The key in the bucket `meta`. */
 export const FOLLOW_KEY: Uint8Array = Buffer.from("follow");
 
-/**
- * The key in `meta` for `promotionIndex`. That index is not a field of the record under `FOLLOW_KEY`, because older releases
- * would drop an unknown field when they write the record.
- */
+/** The key in `meta` for `promotionIndex`. */
 const PROMOTION_KEY = Buffer.from("promotionIndex");
 
 const NO_FREEZE = 0n;
@@ -64,8 +61,8 @@ export class Following {
   }
 
   /**
-   * The index of the last entry with the command `promotion`, even if it was rejected; 0 if there was none. Older releases cannot
-   * apply that command, so their members are rejected while the log holds the entry (node/consensus/entry-rules.ts).
+   * The index of the last entry with the command `promotion`, even if it was rejected; 0 if there was none. It is part of
+   * the replicated state, so every release must store it.
    */
   get promotionIndex(): number {
     return this.#promotionIndex;

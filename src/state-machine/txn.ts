@@ -71,9 +71,7 @@ export type Work<Result> = Generator<readonly Version[] | undefined, Result, rea
 type Content = Pick<PutRequest, "value" | "lease">;
 
 /**
- * A special revision for a range that must fail as compacted. The proposing member puts it in place of a negative revision, whose
- * meaning depends on the cluster version (see portable-write.ts). Older releases fail too, since they take it for a future
- * revision.
+ * A special revision for a range that must fail as compacted. Stored logs and archives have it in place of a negative revision.
  */
 export const ALWAYS_COMPACTED: number = Number.MAX_SAFE_INTEGER - 1;
 

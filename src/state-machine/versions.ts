@@ -38,8 +38,8 @@ export class Versions {
 
   /**
    * Whether entries are applied by the rules of etcd 3.7, which differ from those of 3.6 in some permissions and in negative
-   * revisions. Older releases do not know the new rules, and all members must apply an entry in the same way. So the rules take
-   * effect with the entry that sets the cluster version to 3.7.
+   * revisions. All members must apply an entry in the same way, so the rules take effect with the entry that sets the cluster
+   * version to 3.7.
    */
   get uses37Rules(): boolean {
     return this.#uses37Rules;

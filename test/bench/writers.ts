@@ -1,7 +1,7 @@
 /** Nanoseconds that counting a write by client and prefix adds, as the median of several rounds: `node test/bench/writers.ts`. */
 import { Writers } from "../../node/recorder/writers.ts";
 import { decodeTxnRequest, encodeTxnRequest, txnRequest } from "../../src/api/gen/kv.ts";
-import type { Write } from "../../src/state-machine/portable-write.ts";
+import type { Write } from "../../src/state-machine/command.ts";
 import { callFrom, PUT_REPLY, putOf, putOp, RANGE_OP, txnReply } from "../support/writes.ts";
 
 const ROUNDS = 9;

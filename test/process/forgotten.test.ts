@@ -169,4 +169,23 @@ describe("a member that has forgotten", () => {
       await Promise.all(members.map((member) => member.awaitHealthy(60_000)));
     });
   });
+
+  it("is suspended with an empty disk by a peer that appears later, and has no sighting of it", async () => {
+    await withMembers(2, [], async (cluster) => {
+      const [peer, wiped] = [cluster.member(0), cluster.member(1)];
+      await until("both have published their client URLs", 60_000, async () => {
+        const list = await withClient(peer, (client) => client.call("Cluster/MemberList", {}));
+        return JSON.stringify(list).includes(wiped.clientUrl);
+      });
+      await withClient(peer, (client) => putMany(client, "k", 1));
+      for (const member of [peer, wiped]) await member.stop("SIGTERM");
+      rmSync(join(peer.dataDir, "member/SEEN"));
+      rmSync(wiped.dataDir, { recursive: true });
+      rmSync(wiped.logFile);
+      cluster.restart(wiped);
+      await until("it runs alone", 90_000, () => wiped.hasLogged("peer is unreachable"));
+      cluster.restart(peer);
+      await awaitSidelined(wiped, SUSPENDED);
+    });
+  });
 });

@@ -64,7 +64,7 @@ async function exchange(old, next) {
   await assert.rejects(old.auth.addRole("late"), frozen);
   await old.call(Follow.begin, {}, "write");
   const downgrade = old.maintenance.downgrade("validate", "3.6");
-  await assert.rejects(downgrade, { message: FOLLOW_ERRORS.downgrade.text });
+  await assert.rejects(downgrade, { message: FOLLOW_ERRORS.following.text });
   await awaitFollowing(old);
   return refusedMs;
 }

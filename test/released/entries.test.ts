@@ -1,4 +1,4 @@
-/** The state machines of all releases come to the same state with the entries that this build proposes. */
+/** The state machines of this build and of the previous release come to the same state with the same entries. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -18,7 +18,6 @@ import {
 import { putRequest, type RequestOp, type TxnRequest } from "../../src/api/gen/kv.ts";
 import { Bucket } from "../../src/backend/buckets.ts";
 import { INTERNAL_ORIGIN, type Origin } from "../../src/state-machine/command.ts";
-import { isPortable, toPortable } from "../../src/state-machine/portable-write.ts";
 import { StateMachine } from "../../src/state-machine/state-machine.ts";
 import {
   NO_RELEASED_BUILD,
@@ -31,7 +30,7 @@ import { MemoryBackend } from "../support/memory-backend.ts";
 import { runs } from "../support/runs.ts";
 import { testScheduler } from "../support/fixtures/mvcc.ts";
 import { text } from "../support/fixtures/state-machine.ts";
-import { RELEASES } from "../support/releases.ts";
+import { PREVIOUS_RELEASE } from "../support/releases.ts";
 
 type MachineClass = Pick<typeof StateMachine, "open">;
 
@@ -91,7 +90,6 @@ async function open(
     backend,
     clock: { now: () => 0 },
     scheduler: testScheduler,
-    pace: testScheduler, // its name in the first release
     valueCacheBytes: 1 << 20,
     compactionBatchRevisions: 1000,
     compactionSleepMs: 0,
@@ -108,19 +106,6 @@ function apply(machine: StateMachine, kind: CommandKind | null, origin: Origin |
   while (!isDone) isDone = machine.resume();
 }
 
-/** What a member proposes for a request; nothing if it denies the request. */
-function proposed(
-  machine: StateMachine,
-  kind: CommandKind,
-  origin: Origin | null,
-): readonly [CommandKind | null, Origin | null] {
-  if (kind.kind !== "put" && kind.kind !== "deleteRange" && kind.kind !== "txn")
-    return [kind, INTERNAL_ORIGIN];
-  if (isPortable(machine, kind, origin)) return [kind, origin];
-  const found = toPortable(machine, kind, origin);
-  return "error" in found ? [null, null] : [found.write, found.origin];
-}
-
 /** Closes the machine, and returns a digest of each bucket of its store. */
 async function finish(machine: StateMachine): Promise<unknown> {
   for (const inTime = deadline(); machine.store.isCompacting; inTime()) await testScheduler.turn();
@@ -132,44 +117,34 @@ async function finish(machine: StateMachine): Promise<unknown> {
 }
 
 describe("entries that this build proposes", { skip: NO_RELEASED_BUILD }, () => {
-  const builds: ReleasedBuild[] = [];
-  const classes: MachineClass[] = [];
+  let build: ReleasedBuild;
+  let released: MachineClass;
   before(async () => {
-    for (const release of RELEASES) {
-      const build = unpackReleasedBuild(release);
-      builds.push(build);
-      const [file, name] =
-        release === "ca9daa4"
-          ? ["src/machine/machine.ts", "Machine"]
-          : ["src/state-machine/state-machine.ts", "StateMachine"];
-      const url = pathToFileURL(join(build.folder, file)).href;
-      classes.push(Reflect.get((await import(url)) as object, name) as MachineClass);
-    }
+    build = unpackReleasedBuild(PREVIOUS_RELEASE);
+    const url = pathToFileURL(join(build.folder, "src/state-machine/state-machine.ts")).href;
+    released = ((await import(url)) as { StateMachine: MachineClass }).StateMachine;
   });
-  after(() => builds.forEach((build) => build.remove()));
+  after(() => build.remove());
 
-  it("have the effect of the client's request, in this build and in each release", async () => {
+  it("have the same effect in the previous release", async () => {
     const property = fc.property(fc.array(step, { maxLength: 60, size: "max" }), async (steps) => {
-      const unchanged = await open(StateMachine);
-      const members = await Promise.all([StateMachine, ...classes].map((each) => open(each)));
-      for (const machine of [unchanged, ...members])
+      const [current, previous] = await Promise.all([open(StateMachine), open(released)]);
+      for (const machine of [current, previous])
         for (const kind of SETUP) apply(machine, kind, INTERNAL_ORIGIN);
       for (const { kind, user, latest } of steps) {
         const request: CommandKind =
           kind.kind === "txn" ? { ...kind, value: withLatest(kind.value, latest) } : kind;
-        const { enabled, revision } = unchanged.auth;
-        const origin = enabled ? { user, authRevision: revision, own: false } : null;
-        const entry = proposed(unchanged, request, origin);
-        apply(unchanged, request, entry[1] === INTERNAL_ORIGIN ? INTERNAL_ORIGIN : origin);
-        for (const machine of members) apply(machine, ...entry);
+        const { enabled, revision } = current.auth;
+        const caller = enabled ? { user, authRevision: revision, own: false } : null;
+        const origin = ["put", "deleteRange", "txn"].includes(kind.kind) ? caller : INTERNAL_ORIGIN;
+        for (const machine of [current, previous]) apply(machine, request, origin);
       }
-      const expected = await finish(unchanged);
-      for (const machine of members) assert.deepEqual(await finish(machine), expected);
+      assert.deepEqual(await finish(previous), await finish(current));
     });
     await fc.assert(property, { numRuns: runs(200) });
   });
 
-  it("stop a release that cannot apply them, which opens the store of a member that has", async () => {
+  it("leave a store after a promotion from which the previous release continues", async () => {
     const put = (key: string): CommandKind => ({
       kind: "put",
       value: putRequest({ key: text(key) }),
@@ -191,11 +166,6 @@ describe("entries that this build proposes", { skip: NO_RELEASED_BUILD }, () => 
       assert.deepEqual([machine.store.revision, machine.store.compactRevision], [1004, 1004]);
       return await finish(machine);
     };
-    for (const [at, released] of classes.entries()) {
-      const old = await open(released);
-      if (at < RELEASES.indexOf("743dfa22"))
-        assert.throws(() => apply(old, promotion, INTERNAL_ORIGIN), /the release that wrote it/);
-      assert.deepEqual(await continueWith(released), await continueWith(StateMachine));
-    }
+    assert.deepEqual(await continueWith(released), await continueWith(StateMachine));
   });
 });

@@ -2,7 +2,7 @@
 import { putRequest, rangeRequest, type RequestOp } from "../../src/api/gen/kv.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
 import type { Revision } from "../../src/mvcc/revision.ts";
-import type { Write } from "../../src/state-machine/portable-write.ts";
+import type { Write } from "../../src/state-machine/command.ts";
 import type { OpReply } from "../../src/state-machine/reply.ts";
 
 const revision = 2 as Revision;

@@ -13,7 +13,6 @@ import {
   type StreamPosition,
   streamPosition,
 } from "../../../src/api/gen/peer.ts";
-import { KV } from "../../../src/api/gen/methods.ts";
 import { copyBytes } from "../../../src/base/bytes.ts";
 import { readParts } from "../../../src/grpc/send/long-message.ts";
 import { lostReply } from "../../../src/grpc/send/lost-reply.ts";
@@ -33,7 +32,7 @@ const QUEUED_BYTES_MAX = 64 * 1024;
 const BATCH_BYTES_MAX = 32 * 1024;
 /** The peer of a forwarded watch holds a whole copy of a revision for each stream. It serves a larger revision itself. */
 export const REVISION_BYTES_MAX: number = 4 * 1024 * 1024;
-/** Tells the peer that a watcher has ended at such a revision. Only a peer before 0.5.0 passes that on to its client. */
+/** Tells the peer that a watcher has ended at such a revision. The peer then takes the stream back. */
 export const REVISION_TOO_LARGE =
   "the member is impaired, and the events of one revision are too large to be forwarded: list the keys again, and watch from there";
 
@@ -93,19 +92,12 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     return this.#carrier.connectionQueuedBytes;
   }
 
-  /**
-   * A peer of 0.3.0 sends all calls over one connection. A client that does not read its watches can keep that connection full,
-   * and the reads of other clients must not wait for it.
-   */
   get hasBackpressure(): boolean {
-    const isExempt =
-      !this.head.hasLanes && (this.path === KV.range.path || this.path === KV.txn.path);
-    return !isExempt && this.#carrier.hasBackpressure;
+    return this.#carrier.hasBackpressure;
   }
 
-  /** A peer of 0.3.0 leaves unread streams in its only connection, which then might never drain. So its streams do not wait. */
   get roomBytes(): number {
-    return this.head.hasLanes && this.hasBackpressure ? 0 : Infinity;
+    return this.hasBackpressure ? 0 : Infinity;
   }
 
   get awaitsClient(): boolean {
@@ -121,9 +113,8 @@ export class ForwardedCall implements UnaryCall, StreamCall {
   }
 
   header(name: string): string | undefined {
-    const { token, userAgent, requiresLeader } = this.head;
+    const { userAgent, requiresLeader } = this.head;
     if (name === "hasleader") return requiresLeader ? "true" : undefined;
-    if (name === "token") return token === "" ? undefined : token;
     return name === "user-agent" ? userAgent : undefined;
   }
 

@@ -10,7 +10,7 @@ import { EMPTY } from "../../../src/base/bytes.ts";
 import type { Replica } from "../../consensus/replica.ts";
 
 export interface Floor {
-  /** An applied index. It also covers changes that make no revision, such as those of permissions. 0.3.0 does not report it. */
+  /** An applied index. It also covers changes that make no revision, such as those of permissions. */
   readonly index: number;
   readonly revision: number;
 }

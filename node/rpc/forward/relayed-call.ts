@@ -10,7 +10,7 @@ import { Relay, type RelayListener } from "../../peer/relay.ts";
 import { certificateName } from "../../tls/certificate-name.ts";
 import type { RpcContext } from "../context.ts";
 import type { ArrivedCall } from "../routing/facts.ts";
-import { loginFor, tokenFactsOf, tokenOf } from "../access/principal.ts";
+import { loginFor, tokenFactsOf } from "../access/principal.ts";
 import { headerRevisionOf } from "./read-floor.ts";
 
 /** What all forwarded calls of a member hold. */
@@ -77,7 +77,7 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
 
   /**
    * Raises the read floor for a response that is about to be passed on. Returns false if the response is itself older than the
-   * call's floor. A stand-in waits for the floor's index, but that index is unknown if a stand-in of 0.3.0 has raised the floor.
+   * call's floor. A stand-in waits for the floor's index, but gets none if this member lacked a quorum when it sent the call.
    */
   protected admit(response: Uint8Array, appliedIndex: number): boolean {
     const { floor } = this.context;
@@ -90,13 +90,12 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
 
   protected buildHead(more: Pick<ForwardHead, "position" | "replyBytesMax">): ForwardHead {
     const { context, peer } = this;
-    const { floor, health, identity, machine } = context;
+    const { floor, identity, machine } = context;
     const { call, requiresLeader } = this.facts;
     return {
       handshake: makeHandshake(identity, peer),
       path: call.path,
       address: call.remoteAddress,
-      token: health.takesTokenFacts(peer) ? "" : (tokenOf(call) ?? ""),
       tokenFacts: tokenFactsOf(context, call),
       userAgent: call.header("user-agent") ?? "",
       requiresLeader,

@@ -4,10 +4,8 @@
  */
 import { API_ERRORS, type ApiError } from "../../../src/api/api-errors.ts";
 import type { RequestOp } from "../../../src/api/gen/kv.ts";
-import { CommandField, type Origin } from "../../../src/state-machine/command.ts";
-import { isPortable, toPortable, type Write } from "../../../src/state-machine/portable-write.ts";
+import { CommandField, type Write } from "../../../src/state-machine/command.ts";
 import { followingError, linearize } from "../../consensus/propose.ts";
-import type { Principal } from "../access/principal.ts";
 import type { KvContext } from "../context.ts";
 
 /** What a put is estimated to add to the database besides key and value, as in etcd. */
@@ -15,8 +13,6 @@ const PUT_OVERHEAD_BYTES = 256;
 
 export type Verdict =
   | { readonly kind: "rejected"; readonly error: ApiError; readonly lacksSpace: boolean }
-  /** The write is proposed in another form. `origin` is the user in whose name it is applied. */
-  | { readonly kind: "converted"; readonly write: Write; readonly origin: Origin | null }
   | { readonly kind: "admitted" };
 
 const ADMITTED: Verdict = { kind: "admitted" };
@@ -24,20 +20,17 @@ const ADMITTED: Verdict = { kind: "admitted" };
 /**
  * Returns null if only `admitAfterCatchUp` can decide, because this member may lag:
  * - The write seems to exceed the limit of a prefix.
- * - It is not portable: the rules of etcd 3.6 and 3.7 would apply it differently.
  * - This cluster seems to follow another one.
  */
 export function admitWrite(
   context: KvContext,
   write: Write,
-  principal: Principal | null,
 ): Verdict | null {
   const bytes = writtenBytes(write);
   const error = bytes > 0 ? context.spaceError(bytes) : null;
   if (error !== null) return { kind: "rejected", error, lacksSpace: true };
   const isCertain =
     !context.prefixLimits.mayReject(write) &&
-    isPortable(context.machine, write, principal) &&
     followingError(context, CommandField[write.kind]) === null;
   return isCertain ? ADMITTED : null;
 }
@@ -46,16 +39,13 @@ export function admitWrite(
 export async function admitAfterCatchUp(
   context: KvContext,
   write: Write,
-  principal: Principal | null,
 ): Promise<Verdict> {
   await linearize(context);
   const exceedsLimit = await context.prefixLimits.rejects(write);
-  const converted = toPortable(context.machine, write, principal);
-  if ("error" in converted) return { kind: "rejected", error: converted.error, lacksSpace: false };
   if (exceedsLimit) return { kind: "rejected", error: API_ERRORS.noSpace, lacksSpace: true };
   const error = followingError(context, CommandField[write.kind]);
   if (error !== null) return { kind: "rejected", error, lacksSpace: false };
-  return { kind: "converted", ...converted };
+  return ADMITTED;
 }
 
 /** Bytes that a put, or the larger branch of a transaction, would write; 0 if there is no put. */

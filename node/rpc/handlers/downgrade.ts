@@ -17,7 +17,6 @@ import {
   proposeDowngrade,
   type MinorVersion,
 } from "../../consensus/cluster-version.ts";
-import { FIRST_PROTOCOL, neededProtocol } from "../../consensus/entry-rules.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
 import { linearize } from "../../consensus/propose.ts";
 import type { ClusterContext } from "../context.ts";
@@ -67,9 +66,8 @@ async function validate(context: ClusterContext, version: string): Promise<Minor
     throw toError(API_ERRORS.invalidDowngradeTarget);
   }
   if (context.machine.versions.downgrade.enabled) throw toError(API_ERRORS.downgradeInProcess);
-  // The older release knows neither frozen clusters, nor the log entries that need a newer version of the peer protocol.
   if (context.machine.alarms.isFrozen) throw toError(FOLLOW_ERRORS.frozen);
-  if (neededProtocol(context) > FIRST_PROTOCOL) throw toError(FOLLOW_ERRORS.downgrade);
+  if (context.machine.following.isActive) throw toError(FOLLOW_ERRORS.following);
   return target;
 }
 

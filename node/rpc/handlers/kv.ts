@@ -10,7 +10,6 @@ import {
   decodeRangeRequest,
   decodeTxnRequest,
   encodeCompactionResponse,
-  encodeTxnRequest,
   mergeTxnRequest,
   txnRequest,
 } from "../../../src/api/gen/kv.ts";
@@ -21,8 +20,7 @@ import { checkDeleteRange, checkPut, checkRange, checkTxn } from "../../../src/a
 import { copyBytes } from "../../../src/base/bytes.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import type { UnaryCall } from "../../../src/grpc/service.ts";
-import { CommandField } from "../../../src/state-machine/command.ts";
-import type { Write } from "../../../src/state-machine/portable-write.ts";
+import { CommandField, type Write } from "../../../src/state-machine/command.ts";
 import type { OpReply, Reply } from "../../../src/state-machine/reply.ts";
 import { keptValueBytesMax } from "../../config/memory.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
@@ -123,11 +121,11 @@ function proposeWrite(
   // For the statistics of who writes most, the call carries a note of what it would write, an `Intent`. It is counted once the
   // outcome is known.
   call.context = context.writers.intentOf(call, principal?.user ?? certificateName(call), write);
-  const verdict = admitWrite(context, write, principal);
+  const verdict = admitWrite(context, write);
   if (verdict !== null) return carryOut(context, call, verdict, write, message, principal);
   const messageCopy = copyBytes(message);
   const writeCopy = decodeWrite(write.kind, messageCopy);
-  admitAfterCatchUp(context, writeCopy, principal)
+  admitAfterCatchUp(context, writeCopy)
     .then((later) => carryOut(context, call, later, writeCopy, messageCopy, principal))
     .catch((thrown: unknown) => failWith(call, thrown));
 }
@@ -145,10 +143,6 @@ function carryOut(
   switch (verdict.kind) {
     case "admitted":
       return proposeAdmitted(context, call, field, message, answer, principal, write);
-    case "converted": {
-      const body = verdict.write.kind === "txn" ? encodeForLog(verdict.write.value) : message;
-      return proposeAdmitted(context, call, field, body, answer, verdict.origin, verdict.write);
-    }
     case "rejected":
       if (verdict.lacksSpace && call.context instanceof Intent)
         context.writers.onNoSpace(call.context);
@@ -181,12 +175,6 @@ function decodeAsLogged(message: Uint8Array): TxnRequest {
   return mergeTxnRequest(openReader(message, 0, message.length, depthInEntry), txnRequest());
 }
 
-/** Encodes a transaction for the log. Throws if the resulting entry could not be decoded. */
-function encodeForLog(request: TxnRequest): Uint8Array {
-  const body = copyBytes(encodeTxnRequest(request));
-  decodeAsLogged(body);
-  return body;
-}
 
 function decodeWrite(kind: Write["kind"], message: Uint8Array): Write {
   if (kind === "put") return { kind, value: decodePutRequest(message) };

@@ -20,7 +20,6 @@ import { CommandField } from "../../../src/state-machine/command.ts";
 import type { Reply } from "../../../src/state-machine/reply.ts";
 import { NO_MEMBER, type MemberId } from "../../../src/raft/types.ts";
 import { clusterVersionOf } from "../../consensus/cluster-version.ts";
-import { ENTRY_RULES, membersWithout } from "../../consensus/entry-rules.ts";
 import { CLUSTER_VERSION, ETCD_VERSION } from "../../runtime/version.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
 import { linearize, proposeCall } from "../../consensus/propose.ts";
@@ -86,27 +85,11 @@ export const alarm: Unary = (context, call, message, principal) => {
     fail(call, { code: "invalidArgument", text: `quorate: ${type} is not the type of an alarm` });
     return;
   }
-  const isFreezing = action === AlarmAction.activate && isFreeze({ alarm: type, memberId });
-  const membersToUpgrade = isFreezing ? membersThatCannotFreeze(context) : [];
-  if (membersToUpgrade.length > 0) {
-    const text = `quorate: a switch needs members that know what it freezes: upgrade ${membersToUpgrade.join(", ")} first`;
-    failWith(call, new QuorateError("failedPrecondition", text));
-    return;
-  }
   // Listing alarms needs no permission, so it must also work with a certificate whose name is not a user. A log entry under such
   // a name would be rejected, so the member then proposes the listing as its own request.
   const origin = action === AlarmAction.get ? originForAnyCaller(context, principal) : principal;
   proposeCall(context, call, CommandField.alarm, message, answerAlarm, origin);
 };
-
-/**
- * A switch to another cluster freezes this one with a special alarm. Returns the names of the members whose release is too old to
- * understand that alarm.
- */
-function membersThatCannotFreeze(context: MaintenanceContext): readonly string[] {
-  // A member that was never connected has an unknown release, and does not block the switch.
-  return membersWithout(context, ENTRY_RULES.follow, "skipUnknown");
-}
 
 function answerAlarm(context: MaintenanceContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind !== "alarm") return;

@@ -12,7 +12,7 @@ import { runWithPauses } from "../../../src/base/generators.ts";
 import type { PrefixSize } from "../../../src/mvcc/prefix-size.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
 import { printable } from "../../../src/reports/report.ts";
-import type { Write } from "../../../src/state-machine/portable-write.ts";
+import type { Write } from "../../../src/state-machine/command.ts";
 import { type Branch, Executor, putsOf } from "../../../src/state-machine/txn.ts";
 import type { PrefixLimit } from "../../config/prefix-limits.ts";
 import type { Replica } from "../../consensus/replica.ts";

@@ -2,9 +2,7 @@
  * The gRPC service that other members call on the peer port. It receives their Raft messages and snapshots, the requests that
  * they forward for their clients, and the calls with which members compare and repair their data.
  */
-import { decodeCommand } from "../../../src/api/gen/command.ts";
 import { Peer } from "../../../src/api/gen/methods.ts";
-import { supports } from "../../../src/base/releases.ts";
 import {
   decodePeerMessages,
   encodePeerMessages,
@@ -35,11 +33,9 @@ import {
   type StreamCall,
   type StreamReceiver,
 } from "../../../src/grpc/service.ts";
-import type { ProposeMessage } from "../../../src/raft/message.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
 import { DENIED_TTL, type Renewal } from "../../consensus/lease-manager.ts";
 import type { Integrity } from "../../integrity/integrity.ts";
-import { neededProtocol } from "../../consensus/entry-rules.ts";
 import { failWith } from "../../consensus/fail.ts";
 import { IGNORE_ALL } from "../access/authorize.ts";
 import { apiMembers, memberPromote } from "../handlers/cluster.ts";
@@ -224,13 +220,7 @@ class PeerStream implements StreamReceiver {
       const { memberId } = this.#context.identity;
       for (const wire of batch.messages) {
         const received = fromWire(wire, from, memberId);
-        if (received === null) continue;
-        // Older releases do not check that a proposal can be decoded, so this member does it for them.
-        const isUnchecked =
-          received.kind === "propose" &&
-          supports(this.#peerHandshake.protocolMax, "checkedProposals") !== true;
-        if (isUnchecked) this.#proposeChecked(received);
-        else this.#context.loop.receive(received);
+        if (received !== null) this.#context.loop.receive(received);
       }
       if (batch.leaseNews !== null) this.#context.holders.onNews(from, batch.leaseNews);
       if (batch.health !== null) onHealthReport(this.#context, from, batch.health);
@@ -252,18 +242,6 @@ class PeerStream implements StreamReceiver {
     this.#context.admission.onStreamClosed(this.#peerHandshake.from, this);
     this.#context.links.onPeerStreamClosed(this.#peerHandshake, this);
     this.#peerHandshake = null;
-  }
-
-  /**
-   * Passes on an older peer's proposals, but drops those that cannot be decoded. Such an entry would stop every member, and again
-   * at each start. Its client gets a timeout instead.
-   */
-  #proposeChecked(message: ProposeMessage): void {
-    const { logger, loop } = this.#context;
-    const entries = message.entries.filter(({ data }) => isCommand(data));
-    if (entries.length < message.entries.length)
-      logger.warn({ peer: message.from }, "dropped a forwarded request that cannot be decoded");
-    if (entries.length > 0) loop.receive({ ...message, entries });
   }
 
   #end(status: Status, message: string): void {
@@ -288,7 +266,7 @@ class PeerStream implements StreamReceiver {
     const { admission, identity, logger } = this.#context;
     const from = theirs.from as MemberId;
     // `foreignError` and `error` are reasons to reject the peer, and are empty if there is none.
-    const foreignError = foreignReason(this.#context, theirs, neededProtocol(this.#context));
+    const foreignError = foreignReason(this.#context, theirs);
     const isForeign = foreignError !== "";
     if (!isForeign) admission.onHandshake(theirs);
     // If the histories differ, `meet` rejects the peer too, and names the real cause.
@@ -307,19 +285,10 @@ class PeerStream implements StreamReceiver {
   }
 }
 
-function isCommand(data: Uint8Array): boolean {
-  try {
-    return decodeCommand(data).kind !== null;
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    return false;
-  }
-}
-
 /** Renews leases for the clients of a peer. Fails unless this member is the leader. */
 async function renewLeases(
   context: RpcContext,
-  { ids, tellsHolders, checkedUser: user }: LeaseRenewRequest,
+  { ids, checkedUser: user }: LeaseRenewRequest,
 ): Promise<LeaseRenewResponse> {
   const isAllowed = (id: bigint): boolean => {
     const { auth, authorizer } = context.machine;
@@ -333,8 +302,6 @@ async function renewLeases(
     if (renewal.kind === "renewed") return renewal.ttl;
     throw new QuorateError("unavailable", API_ERRORS.notPrimaryLessor.text);
   });
-  // A peer with an older release does not report which of its clients renew leases, so note the renewals without a client.
-  if (!tellsHolders) for (const id of ids) context.holders.onRenewedByOlderMember(id);
   return { ttls };
 }
 
@@ -345,13 +312,10 @@ async function renewLeases(
 function markDivergent(
   context: RpcContext,
   integrity: Integrity,
-  { handshake, reason, condemned, byWitnesses, copyId }: CondemnRequest,
+  { handshake, reason, condemned, copyId }: CondemnRequest,
 ): CondemnResponse {
   checkedSender(context, handshake);
-  // An older leader may have counted copies of its own wrong data. It raises the alarm CORRUPT instead, and a person decides.
-  const rebuilds =
-    byWitnesses && integrity.onDivergent(reason, condemned as readonly MemberId[], copyId);
-  return { rebuilds };
+  return { rebuilds: integrity.onDivergent(reason, condemned as readonly MemberId[], copyId) };
 }
 
 /**

@@ -28,20 +28,16 @@ export function isStranger(context: ClusterContext, { from }: Handshake): boolea
   return isAlone(context) && !context.machine.members.isRemoved(from as MemberId);
 }
 
-/**
- * Returns why the peer cannot belong to this cluster, or "" if it can. `protocolNeeded` is the lowest version of the peer
- * protocol with which a member can apply the log.
- */
+/** Returns why the peer cannot belong to this cluster, or "" if it can. */
 export function foreignReason(
   { identity, machine, loop }: ClusterContext,
   theirs: Handshake,
-  protocolNeeded?: number,
 ): string {
   // Report a removal only once it is durable here. The removed member stops when its peers reject it, so none of them may forget
   // the removal after that.
   const isRemoved = (id: MemberId): boolean =>
     loop.hasDurableMembers && machine.members.isRemoved(id);
-  return refusalOf(identity, theirs, isRemoved, protocolNeeded);
+  return refusalOf(identity, theirs, isRemoved);
 }
 
 /**

@@ -13,7 +13,6 @@ import { ForwardedCall } from "../forward/forwarded-call.ts";
 import type { CallFacts, MemberFacts } from "./route.ts";
 import type { Rpc } from "../rpcs.ts";
 import { type Floor, NO_FLOOR } from "../forward/read-floor.ts";
-import { hasToken } from "../access/principal.ts";
 import { replyBytesOf, SHORT_REPLY_BYTES } from "../range/read-size.ts";
 
 /** Each fact is read from the member when it is used, so one object serves all calls. */
@@ -159,11 +158,10 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
   }
 
   get exposesCredential(): boolean {
-    const { config, health, links, states } = this.#context;
+    const { config, links, states } = this.#context;
     const { standIn } = states;
     if (standIn === null || links.routeTo(standIn)?.url.startsWith("https:") === true) return false;
-    const sendsToken = hasToken(this.call) && !health.takesTokenFacts(standIn);
-    if (this.rpc.row.hasPassword !== true && !sendsToken) return false;
+    if (this.rpc.row.hasPassword !== true) return false;
     return [...config.listenClientUrls, ...config.listenClientHttpUrls].some(isSecure);
   }
 

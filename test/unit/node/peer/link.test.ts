@@ -342,14 +342,4 @@ describe("a link to a peer at whose address nothing listens", () => {
     await until("a refusal", 5_000, () => refusals.length >= 2);
     assert.deepEqual(refusals.slice(0, 2), [0, 1]);
   });
-
-  it("counts none for an older release, whose leader must not be replaced early", async () => {
-    using dead = await refusingEndpoint();
-    const link = await linkTo(`http://${dead.endpoint}`);
-    const stream = {};
-    link.onPeerHandshake({ ...theirs([]), protocolMax: 3 }, stream);
-    link.onPeerStreamClosed(stream);
-    await failures(2);
-    assert.deepEqual(new Set(refusals), new Set([0]));
-  });
 });

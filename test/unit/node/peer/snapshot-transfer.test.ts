@@ -273,10 +273,4 @@ describe("a snapshot transfer", () => {
     assert.ok((await secondsUntil(context, () => failure !== "")) >= NO_PROGRESS_SECONDS);
     assert.match(failure, /no progress for 30 seconds/);
   });
-
-  it("is not resumed with a receiver of an older release, which has deleted its part", () => {
-    const sender = new SnapshotSender(headerOf(1));
-    sender.onReply(snapshotReply({ offset: MIB }));
-    assert.equal(sender.onBroken(new Error("the connection was lost")), false);
-  });
 });

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { makeHandshake } from "../../../../../node/peer/handshake.ts";
-import { ForwardedCall } from "../../../../../node/rpc/forward/forwarded-call.ts";
 import { HostedCall } from "../../../../../node/rpc/forward/host.ts";
 import { KV, Maintenance } from "../../../../../src/api/gen/methods.ts";
 import {
@@ -51,6 +50,7 @@ for (const [what, head, reason] of [
   ["with the stand-in's own ID", from({ from: SELF }), /the ID of this member/],
   ["from a removed member", from({ from: REMOVED }), /has been removed/],
   ["from a member with another history", from({ from: APART }), /different histories/],
+  ["from a release that is too old", from({ version: "0.4.0" }), /runs Quorate 0\.4\.0/],
   ["in a later protocol", from({ protocolMin: 99, protocolMax: 99 }), /speaks peer protocol 99/],
 ] as const)
   it(`a stand-in rejects a call ${what}`, () => {
@@ -58,10 +58,3 @@ for (const [what, head, reason] of [
     assert.match(outcome, reason);
     assert.deepEqual(more, []);
   });
-
-it("a read waits for a full connection, unless a peer of 0.3.0 shares that connection with watches", () => {
-  const waits = (hasLanes) =>
-    new ForwardedCall({ hasBackpressure: true }, headWith({ path: KV.range.path, hasLanes }))
-      .hasBackpressure;
-  assert.deepEqual([waits(true), waits(false)], [true, false]);
-});

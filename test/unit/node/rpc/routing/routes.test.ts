@@ -79,7 +79,6 @@ const SITUATIONS = [
   ["leaderless", "below floor"],
   ["leaderless", "below floor", "no quorum"],
   ["impaired", "stalled", "TLS only for clients", "token"],
-  ["impaired", "stalled", "TLS only for clients", "token", "stand-in of 0.3.0"],
   ["slow", "stalled"],
   ["slow", "no CPU"],
 ];
@@ -117,7 +116,6 @@ function memberIn([own, ...circumstances], report) {
     health: {
       impairment: has("no CPU") ? "process" : impairment,
       isStalled: has("stalled"),
-      takesTokenFacts: () => !has("stand-in of 0.3.0"),
     },
     holders: { connectionOf: serve },
     identity: {},
