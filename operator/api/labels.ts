@@ -45,13 +45,6 @@ export const KEY_DOCS: readonly KeyDoc[] = [
       "Members, separated by commas, that serve nothing while their pods and volumes stay. Set by kubectl quorate fence.",
   },
   {
-    name: "quorate.io/deleted-set-aside",
-    kind: "annotation",
-    on: "QuorateCluster",
-    means:
-      "The ID of an entry in status.setAside whose directory you have deleted. Only members before 0.5.0 need it, because they do not report these directories.",
-  },
-  {
     name: "quorate.io/dismissed-clusters",
     kind: "annotation",
     on: "QuorateCluster",

@@ -4,6 +4,8 @@
  */
 import { join } from "node:path";
 import type { QuorateCluster } from "../api/gen/types.ts";
+import { isUnsupported, OLDEST_SUPPORTED } from "../../src/base/releases.ts";
+import { REMEDIES } from "../cluster/model/remedies.ts";
 import { majorMinorOf, skipsMinor } from "../cluster/plan/rollout/version-skew.ts";
 import { repositoryOf } from "../runtime/config.ts";
 import type { Image } from "./image.ts";
@@ -85,8 +87,8 @@ export function offerMemberUpgrades(kubectl: Kubectl, image: Image): void {
 }
 
 /**
- * Returns the upgrade instructions for the members. If the upgrade would skip a minor version, the operator would reject it, so
- * that cluster gets an explanation instead of a command.
+ * Returns the upgrade instructions for the members. The operator would not upgrade members that are too old, so their cluster
+ * gets an explanation instead of a command.
  */
 export function describeMemberUpgrades(
   kubectl: CommandBuilder,
@@ -99,10 +101,13 @@ export function describeMemberUpgrades(
     if (status?.image === undefined || status.image === newImage) continue;
     // Without a running member, the status has no version, so the image's tag is used.
     const version = status.version ?? status.image.slice(repositoryOf(status.image).length + 1);
-    if (skipsMinor(version, tag)) {
+    if (isUnsupported(version) || skipsMinor(version, tag)) {
       const [major, minor] = majorMinorOf(version);
+      const step = isUnsupported(version)
+        ? `This operator does not repair or upgrade it: ${REMEDIES.useEarlierOperator(OLDEST_SUPPORTED)}`
+        : `Its members cannot skip a minor version, so upgrade them to ${major}.${minor + 1} first`;
       explanations.push(
-        `\nThe cluster ${metadata.namespace}/${metadata.name} runs ${version}, and keeps running. Its members cannot skip a minor version, so upgrade them to ${major}.${minor + 1} first (see docs/release-${major}.${minor}.0.md).`,
+        `\nThe cluster ${metadata.namespace}/${metadata.name} runs ${version}, and keeps running. ${step} (see docs/upgrade.md).`,
       );
       continue;
     }

@@ -8,7 +8,7 @@ import type { LargestPrefix } from "./port.ts";
 
 /** The time between two counts. */
 export const RECOUNT_MS = 300_000;
-/** The wait after a failed count. A count always fails on members of older releases, which lack this call. */
+/** The wait after a failed count. */
 const RETRY_MS = 30_000;
 /** A result of this age is no longer reported. */
 const STALE_MS = 3 * RECOUNT_MS;

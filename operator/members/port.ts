@@ -32,7 +32,7 @@ export interface MemberState {
   readonly errors: readonly string[];
   /**
    * `disk` and `reachedLimits` are not part of the response to Status, and each needs a call of its own. Each is absent if the
-   * member was not asked or did not answer. Members of earlier releases do not answer these calls.
+   * member was not asked or did not answer.
    */
   readonly disk?: DiskState;
   readonly reachedLimits?: readonly ReachedLimit[];
@@ -45,7 +45,7 @@ export interface DiskState {
   readonly size: { readonly freeBytes: number; readonly totalBytes: number } | null;
   /** The bytes that count toward the quota. Null for a release in which `dbSize` counts toward the quota. */
   readonly quotaUsedBytes: number | null;
-  /** The previous data that restores have set aside, by their nonces. Absent for a release that does not report them. */
+  /** The previous data that restores have set aside, by their nonces. Absent until the disk has answered. */
   readonly setAside?: readonly { readonly id: string; readonly bytes: number }[];
 }
 
@@ -69,9 +69,9 @@ export interface HistoryHash {
   /** Two hashes are comparable if `compactRevision` and `revision` are equal. */
   readonly compactRevision: number;
   readonly revision: number;
-  /** Whether the member knows that its hash counts in a vote (src/base/witnesses.ts). Always false in releases before 0.5.0. */
+  /** Whether the member knows that its hash counts in a vote (src/base/witnesses.ts). */
   readonly isWitness: boolean;
-  /** Changes when the member's store is replaced. Always "0" in releases before 0.5.0. */
+  /** Changes when the member's store is replaced. */
   readonly copyId: string;
 }
 

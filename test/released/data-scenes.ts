@@ -59,12 +59,11 @@ export function recoverOverDoubt(): Promise<void> {
   });
 }
 
-/** A new seed sets a standby's data aside. The user restores that data, and reports its deletion in the annotation. */
+/** A new seed sets a standby's data aside. The user restores that data, and then deletes it. */
 export function restoreDataBeforeSeed(): Promise<void> {
   const act = async (sandbox: Sandbox): Promise<void> => {
     const { time, world } = sandbox;
     const listed = () => sandbox.cluster.status?.setAside ?? [];
-    world.hindrances.reportsSetAside = false;
     world.source.writes = [1, 2, 3];
     await time.run(MINUTE);
     await seedAgain(sandbox);

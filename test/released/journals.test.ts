@@ -6,7 +6,7 @@ import type { QuorateCluster } from "../../operator/api/gen/types.ts";
 import { idOfMismatch, RELEASE_ANNOTATION } from "../../operator/cluster/model/doubts.ts";
 import type { Doubt } from "../../operator/cluster/model/findings.ts";
 import { isSearching, type Journal, revised } from "../../operator/cluster/model/journal.ts";
-import { DELETED_ANNOTATION, SEED_PREFIX } from "../../operator/cluster/model/set-aside.ts";
+import { SEED_PREFIX } from "../../operator/cluster/model/set-aside.ts";
 import { parseJournal, journalText } from "../../operator/cluster/model/stored-journal.ts";
 import { unusedRevisionOf } from "../../operator/cluster/plan/restore/reached-revision.ts";
 import { abandonReplacement } from "./operator-scenes.ts";
@@ -158,12 +158,12 @@ describe("what 0.5.0 has added to the journal", () => {
     assert.ok(released.every((each) => each.outvoted.length === 1 && each.earlierTasks.length > 0));
   });
 
-  it("lists the data that is set aside, under the IDs that the cluster's annotation uses", () => {
+  it("lists the data that is set aside, under the IDs that a restore uses", () => {
     const copies = journals.flatMap(({ setAside }) => (setAside?.claimUid ? setAside.copies : []));
     assert.deepEqual(new Set(copies.map((copy) => copy.isFromSeed)), new Set([true, false]));
     for (const { id, bytes, isFromSeed } of copies)
       assert.ok(bytes > 0 && id.startsWith(SEED_PREFIX) === isFromSeed, id);
-    const [deleted] = annotated(DELETED_ANNOTATION);
+    const [deleted] = annotated("quorate.io/deleted-set-aside");
     assert.ok(copies.some(({ id }) => id === deleted));
     const restores = journals.flatMap(({ operation }) =>
       operation?.type === "Restore" ? [operation] : [],

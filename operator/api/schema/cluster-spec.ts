@@ -75,7 +75,7 @@ export const CLUSTER_SPEC: ObjectNode = object(
       { value: 3, minimum: 0, maximum: 7 },
     ),
     version: string(
-      'Version of Quorate that the members run, such as "0.3.0", or the image tag of one build, such as "0.3.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that created the cluster.',
+      'Version of Quorate that the members run, such as "0.6.0", or the image tag of one build, such as "0.6.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that created the cluster.',
       { maxLength: 64, pattern: QUORATE_VERSION },
     ),
     image,

@@ -103,7 +103,7 @@ const member: ObjectNode = object("MemberStatus", "A pod and its member.", {
   ),
   version: string("Version of Quorate that the member runs.", WORD),
   commit: string(
-    "Git commit of the member's build. Members of version 0.1.0 do not report a commit.",
+    "Git commit of the member's build.",
     WORD,
   ),
   node: string("The node that the member runs on.", WORD),

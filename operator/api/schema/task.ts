@@ -65,7 +65,7 @@ const ACTIONS: Readonly<Record<string, Node>> = {
     "Prepares the cluster for the previous minor version. After the task has completed, set the cluster's spec.version to that version.",
     {
       version: string(
-        'The version of Quorate to downgrade to, such as "0.2.0". Must belong to the previous minor version.',
+        'The version of Quorate to downgrade to, such as "0.5.0". Must belong to the previous minor version.',
         {
           required: true,
           maxLength: 64,

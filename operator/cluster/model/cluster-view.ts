@@ -221,8 +221,8 @@ function mayFailReads(observed: ObservedState): boolean {
 }
 
 /**
- * Returns the traits of the state in a boot report, such as "serving" or "impaired". Releases before 0.3.0 report no state, only
- * whether the member is impaired.
+ * Returns the traits of the state in a boot report, such as "serving" or "impaired". A state that this operator does not know
+ * counts as one of these two.
  */
 function traitsOf(boot: BootReport | null): StateTraits {
   const assumed = boot?.isImpaired === true ? "impaired" : "serving";

@@ -1,6 +1,6 @@
 /**
  * Describes the data that restores and seeds have set aside on the first member's volume. The journal has the list, because the
- * data matters most when that member cannot be asked, and because members before 0.5.0 do not report it.
+ * data matters most when that member cannot be asked.
  */
 import type { ClusterView, MemberSlot } from "./cluster-view.ts";
 import type { SetAsideCopy } from "./findings.ts";
@@ -9,9 +9,6 @@ import { claimName } from "./names.ts";
 
 /** The nonce of a seed begins with this, so that the name of the directory shows its origin even without the journal. */
 export const SEED_PREFIX = "seed-";
-
-/** On a QuorateCluster: the ID of a copy that the user has deleted. It stands in for the report of a member before 0.5.0. */
-export const DELETED_ANNOTATION = "quorate.io/deleted-set-aside";
 
 /** Returns the copies on the first member's present claim. */
 export function setAsideCopies({

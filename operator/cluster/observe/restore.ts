@@ -69,7 +69,7 @@ export async function readRestore(
     return { ...observed, restore: await read({ purpose: "restore" }, locate) };
   const check = await read({ purpose: "check" }, locate);
   if (check.kind !== "succeeded") return { ...observed, check };
-  // An intact snapshot must also fit on the first member's volume. A member that is down, or of an older version, does not report
+  // An intact snapshot must also fit on the first member's volume. A member that is down does not report
   // its free space. A lack of space then shows only in the restore Job.
   const freeBytes = await admin.freeBytes(podName(name, 0)).catch(() => null);
   const message = spaceShortage(freeBytes ?? Infinity, check.result.sizeBytes);

@@ -18,8 +18,6 @@ export class Hindrances {
   readonly prefixBytes: Map<string, number> = new Map();
   /** UIDs of claims with slow volumes. */
   readonly slow: Set<string> = new Set();
-  /** Members before 0.5.0 do not report the data that is set aside. */
-  reportsSetAside = true;
   readonly #world: World;
 
   constructor(world: World) {

@@ -75,7 +75,7 @@ export class ModelAdmin implements Admin {
       const setAside = ids.map((id) => ({ id, bytes: SET_ASIDE_BYTES }));
       return {
         ...hindrances.diskOf(this.#process(member)),
-        ...(hindrances.reportsSetAside ? { setAside } : {}),
+        setAside,
         quotaUsedBytes: overheadPercent === null ? null : usedBytes,
       };
     });

@@ -53,11 +53,9 @@ async function followsAgain(sandbox: Sandbox): Promise<void> {
 }
 
 describe("a new seed", () => {
-  for (const reportsSetAside of [true, false])
-    it(`sets the data aside, and the printed commands work with members that ${reportsSetAside ? "report" : "do not report"} it`, async () => {
+  it("sets the data aside, and the printed commands work", async () => {
       await standby(async (sandbox) => {
-        const { time, world } = sandbox;
-        world.hindrances.reportsSetAside = reportsSetAside;
+        const { time } = sandbox;
         await seedAgain(sandbox);
         assert.equal(lineageOf(sandbox).has(TODAY), false);
         assert.match(conditionOf(sandbox, "Following"), /UpToDate.*status\.setAside/);

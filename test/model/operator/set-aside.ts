@@ -17,8 +17,7 @@ export function firstDisk({ api, world }: Sandbox): Disk {
 }
 
 /** Runs a `restoreCommand` or a `deleteCommand`. */
-export function runPrinted(sandbox: Sandbox, line: string): void {
-  for (const command of line.split(" && ")) {
+export function runPrinted(sandbox: Sandbox, command: string): void {
     const [, restored] =
       /^kubectl quorate restore kv -n data --set-aside (\S+) --acknowledge-data-loss$/.exec(
         command,
@@ -26,22 +25,12 @@ export function runPrinted(sandbox: Sandbox, line: string): void {
     const [, deleted] =
       /^kubectl exec kv-0 -n data -c quorate -- rm -rf \S+\/data\.before-(\S+)$/.exec(command) ??
       [];
-    const [, key, value] =
-      /^kubectl annotate quoratecluster kv -n data --overwrite (\S+)=(\S+)$/.exec(command) ?? [];
     if (restored !== undefined)
       sandbox.task(`back-${restored}`, {
         restore: { from: { setAside: restored }, acknowledgeDataLoss: true },
       });
     else if (deleted !== undefined) firstDisk(sandbox).setAside?.delete(deleted);
-    else if (key !== undefined)
-      sandbox.api.store.mergePatch(
-        QUORATE_CLUSTER,
-        at(CLUSTER),
-        { metadata: { annotations: { [key]: value } } },
-        "person",
-      );
     else assert.fail(`cannot run ${command}`);
-  }
 }
 
 /** Restores the source without its newest write, and waits until the standby has been seeded again. */

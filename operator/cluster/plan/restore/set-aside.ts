@@ -10,19 +10,18 @@ import type { SetAsideCopy } from "../../model/findings.ts";
 import type { Journal, Operation } from "../../model/journal.ts";
 import { claimName } from "../../model/names.ts";
 import { REMEDIES } from "../../model/remedies.ts";
-import { DELETED_ANNOTATION, SEED_PREFIX, setAsideCopies } from "../../model/set-aside.ts";
+import { SEED_PREFIX, setAsideCopies } from "../../model/set-aside.ts";
 import { write } from "../../model/step.ts";
 import { MEMBER_DIR } from "../../objects/layout.ts";
 import { firstMemberOf } from "./restore-cancel.ts";
 
 export function planSetAsideRecord(view: ClusterView): Action | null {
-  const { observed, journal } = view;
+  const { journal } = view;
   const known = setAsideCopies(view);
   const reported = slotOf(view, firstMemberOf(view))?.state?.disk?.setAside;
-  const deleted = observed.cluster.metadata.annotations?.[DELETED_ANNOTATION];
   const copies =
     reported === undefined
-      ? known.filter(({ id }) => id !== deleted)
+      ? known
       : [
           ...known.filter(({ id }) => reported.some((each) => each.id === id)),
           ...reported
@@ -74,12 +73,8 @@ export function setAsidePath(id: string): string {
   return previousDirPrefix(MEMBER_DIR) + id;
 }
 
-/** Returns the command that deletes a copy. If the member would not report the deletion, the command tells the operator. */
+/** Returns the command that deletes a copy. */
 export function deletionCommand(view: ClusterView, id: string): string {
-  const { name, namespace = "" } = view.observed.cluster.metadata;
-  const member = firstMemberOf(view);
-  const deletion = REMEDIES.deleteSetAside(member, namespace, setAsidePath(id));
-  return slotOf(view, member)?.state?.disk?.setAside === undefined
-    ? `${deletion} && ${REMEDIES.dismiss(name, namespace, `${DELETED_ANNOTATION}=${id}`)}`
-    : deletion;
+  const { namespace = "" } = view.observed.cluster.metadata;
+  return REMEDIES.deleteSetAside(firstMemberOf(view), namespace, setAsidePath(id));
 }

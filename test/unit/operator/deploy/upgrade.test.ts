@@ -8,7 +8,7 @@ import {
   describeOperatorUpgrades,
 } from "../../../../operator/deploy/upgrade.ts";
 
-const IMAGE = imageIn("registry.example/quorate", "0.2.0-abc");
+const IMAGE = imageIn("registry.example/quorate", "0.6.0-abc");
 const RELEASE = "meta.helm.sh/release-name";
 
 function upgradesOf(...installed) {
@@ -31,7 +31,7 @@ it("an operator from Flux or Argo CD gets the image, and no command that would b
     { labels: { "app.kubernetes.io/managed-by": "Helm" } },
   ]) {
     const [text] = upgradesOf(metadata);
-    assert.match(text, /^\nAnother tool manages .* registry\.example\/quorate:0\.2\.0-abc\.$/);
+    assert.match(text, /^\nAnother tool manages .* registry\.example\/quorate:0\.6\.0-abc\.$/);
   }
 });
 
@@ -52,29 +52,39 @@ it("the Helm release that was installed first is upgraded first", () => {
 
 it("a cluster that would skip a minor version is told the next one, and gets no command", () => {
   const clusters = Object.entries({
-    near: { image: "registry.example/quorate:0.2.0-0a1b2c3d", version: "0.2.0" },
-    far: { image: "registry.example/quorate:0.1.0", version: "0.1.0" },
-    halfway: { image: "registry.example/quorate:0.2.0", version: "0.1.0" },
-    asleep: { image: "registry.example:5000/quorate:0.1.0" },
+    near: { image: "registry.example/quorate:0.6.0-0a1b2c3d", version: "0.6.0" },
+    far: { image: "registry.example/quorate:0.5.0", version: "0.5.0" },
+    halfway: { image: "registry.example/quorate:0.6.0", version: "0.5.0" },
+    asleep: { image: "registry.example:5000/quorate:0.5.0" },
   }).map(([name, status]) => ({ metadata: { namespace: "data", name }, status }));
   const [commands, ...detours] = describeMemberUpgrades(
     { name: "kind", command: (words) => ["kubectl", ...words] },
     clusters,
-    imageIn("registry.example/quorate", "0.3.0-0a1b2c3d"),
+    imageIn("registry.example/quorate", "0.7.0-0a1b2c3d"),
   );
   assert.deepEqual(commands.match(/patch qc \w+/g), ["patch qc near"]);
   assert.deepEqual(
-    detours.map((text) => /data\/(\w+) runs 0\.1\.0, .* to 0\.2 first/.exec(text)?.[1]),
+    detours.map((text) => /data\/(\w+) runs 0\.5\.0, .* to 0\.6 first/.exec(text)?.[1]),
     ["far", "halfway", "asleep"],
   );
 });
 
 it("the command for a cluster with a digest removes the digest, which would win over the tag", () => {
-  const status = { image: `registry.example/quorate:0.2.0@sha256:${"a".repeat(64)}` };
+  const status = { image: `registry.example/quorate:0.6.0@sha256:${"a".repeat(64)}` };
   const [text] = describeMemberUpgrades(
     { name: "kind", command: (words) => ["kubectl", ...words] },
     [{ metadata: { namespace: "data", name: "kv" }, status }],
     IMAGE,
   );
-  assert.match(text, /\{"version":"0\.2\.0-abc","image":\{"digest":null\}\}/);
+  assert.match(text, /\{"version":"0\.6\.0-abc","image":\{"digest":null\}\}/);
+});
+
+it("a cluster of an unsupported release is told to use the previous operator", () => {
+  const status = { image: "registry.example/quorate:0.4.0" };
+  const texts = describeMemberUpgrades(
+    { name: "kind", command: (words) => ["kubectl", ...words] },
+    [{ metadata: { namespace: "data", name: "kv" }, status }],
+    IMAGE,
+  );
+  assert.match(texts.join(), /^\nThe cluster data\/kv runs 0\.4\.0, .* the previous operator/);
 });
