@@ -2,7 +2,7 @@
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Client, TlsOptions } from "../../src/client/client.ts";
 import { diagnose } from "../../src/reports/doctor.ts";
-import { readEvents, readVitals } from "../../src/reports/events.ts";
+import { readEvents } from "../../src/reports/events.ts";
 import { readHistory } from "../../src/reports/history.ts";
 import { type KnownLeases, readLevel } from "../../src/reports/key-tree.ts";
 import { readEndedLeases, readLeases } from "../../src/reports/leases.ts";
@@ -59,7 +59,7 @@ type Answers = {
 
 const ANSWERS: Answers = {
   overview: ({ client }) => readOverview(client),
-  vitals: ({ client }) => readVitals(client),
+  vitals: ({ client }) => readEvents(client, { vitalsOnly: true }),
   findings: ({ client, tls, signal }, { sinceUnixMs }) =>
     diagnose(client, { sinceUnixMs, tls, signal }),
   events: ({ client }, { sinceUnixMs }) => readEvents(client, { sinceUnixMs, limit: ROWS_MAX }),

@@ -33,7 +33,7 @@ export interface Routes {
   readonly history: Route<{ key: string; before?: number }, Versions>;
   /** Null if the version was compacted. */
   readonly version: Route<{ key: string; revision: number }, OpenedVersion | null>;
-  /** The keys and bytes below a prefix, as a member has counted them. Null for etcd and older releases, which cannot count. */
+  /** The keys and bytes below a prefix, as a member has counted them. Null for etcd, which cannot count. */
   readonly usage: Route<{ prefix: string; by?: UsageBy; since?: number }, UsageReport | null>;
   /** Reads all keys if the member cannot count them. That is costly, so a page may ask for it only when the user clicks. */
   readonly usageScan: Route<{ prefix: string; by?: UsageBy }, UsageReport>;

@@ -70,21 +70,6 @@ export async function readEvents(
   };
 }
 
-/** Reads only the vitals. Those of a member before 0.4.0 lack its release, which is then taken from the event of its start. */
-export async function readVitals(client: Client): Promise<EventsReport> {
-  const survey = await surveyMembers(client);
-  const report = await readEvents(client, { vitalsOnly: true }, survey);
-  const older = report.vitals.filter(({ release }) => release === "");
-  if (older.length === 0) return report;
-  const sinceUnixMs = Math.min(...older.map(({ startedUnixMs }) => startedUnixMs));
-  const { events } = await readEvents(client, { sinceUnixMs, kinds: ["start"] }, survey);
-  const vitals = report.vitals.map((one) => {
-    const start = events.findLast(({ memberId }) => memberId === one.memberId);
-    return { ...one, release: one.release || (start?.version ?? "") };
-  });
-  return { ...report, vitals };
-}
-
 /**
  * Asks one member for its events. The member selects them by its own clock. If that clock is five minutes behind, the member
  * leaves out the first five minutes of the requested period, so it is asked again with a start that is that much earlier.

@@ -232,7 +232,7 @@ export async function askEach<Request, Response>(
 /** Returns why a call has failed, as the end of a sentence in `gaps`. */
 export function whyCallFailed(thrown: unknown): string {
   const error = toClientError(thrown);
-  if (error.code === "unimplemented") return "it runs etcd or an older release of Quorate";
+  if (error.code === "unimplemented") return "it runs etcd";
   if (error.is("permissionDenied")) return "this user lacks the permission";
   return printable(error.message);
 }

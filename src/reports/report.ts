@@ -2,7 +2,7 @@
 import { bytesOfWord } from "../base/words.ts";
 
 export interface Report {
-  /** What could not be seen, and why, as sentences. Typical causes are a member that is down, an older release, or etcd. */
+  /** What could not be seen, and why, as sentences. Typical causes are a member that is down, or etcd. */
   readonly gaps: readonly string[];
 }
 

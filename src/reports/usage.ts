@@ -205,7 +205,7 @@ async function scan(
       growthMs: null,
     },
     gaps: [
-      "Could not get history, growth, and write rates: the member runs etcd or an older release of Quorate. 'quorate snapshot usage' shows the history in a snapshot.",
+      "Could not get history, growth, and write rates: the member runs etcd. 'quorate snapshot usage' shows the history in a snapshot.",
     ],
   };
 }

@@ -7,7 +7,6 @@ import { encodeKeyValue } from "../../src/api/gen/mvcc.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { Client } from "../../src/client/client.ts";
 import type { UsageReport } from "../../src/reports/usage-report.ts";
-import { unpackReleasedBuild } from "../support/released-build.ts";
 import { awaitLeader } from "../support/members.ts";
 import { Cluster } from "../support/cluster.ts";
 import {
@@ -311,16 +310,6 @@ describe("the console", { concurrency: 2 }, () => {
         await served[Symbol.asyncDispose]();
         await shows(region(page, "Members"), "out of date", "m0");
         await shows(health(page), "Disconnected");
-      });
-    });
-
-    it("shows the release of a member that does not report it in its vitals", async () => {
-      using build = unpackReleasedBuild("f4ed1419");
-      const { command } = build;
-      await using cluster = await Cluster.start({ product: "quorate", members: 1, command });
-      await using served = await startConsole(cluster.endpoints);
-      await withPage(browser, served.url, async (page) => {
-        await shows(row(page, "Members"), "m0", "0.3.0");
       });
     });
 

@@ -15,17 +15,18 @@ import { readLocks } from "../../src/reports/locks.ts";
 import { GROUPS, UNSTAGED_ALERTS } from "../support/incidents/table.ts";
 import { readRules } from "../support/monitoring.ts";
 import { Cluster, refusingEndpoint } from "../support/cluster.ts";
-import { assertUnchecked, awaitFinding, doctor } from "../support/doctor.ts";
+import { awaitFinding, doctor } from "../support/doctor.ts";
 import { issue, newAuthority, Pki } from "../support/tls.ts";
 import { run, until } from "../support/tools.ts";
 import { command } from "../support/command-io.ts";
 import { scratch } from "../support/fixtures/offline.ts";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../support/released-build.ts";
+import { PREVIOUS_RELEASE } from "../support/releases.ts";
 import { mountSmall } from "../support/small-disk.ts";
 import { putMany, withClient, withMembers } from "../support/members.ts";
 
-/** With kinds or fields that release 743dfa22 does not know. */
-const NEWER_EVENTS: readonly NewEvent[] = [
+/** Events that a healthy member does not record. */
+const RARE_EVENTS: readonly NewEvent[] = [
   { kind: "following", cause: "unreadable" },
   { kind: "secondWriter", cause: "writes" },
   { kind: "backlog", cause: "watcher", count: 2_000 },
@@ -197,22 +198,6 @@ describe("quorate ctl doctor", () => {
       },
     ));
 
-  it(
-    "lists what the last release does not record as not checked",
-    { skip: NO_RELEASED_BUILD },
-    async () => {
-      using released = unpackReleasedBuild("743dfa22");
-      await using cluster = await Cluster.start({
-        product: "quorate",
-        members: 1,
-        command: released.command,
-      });
-      const verdict = await doctor([`--endpoints=${cluster.endpoints}`]);
-      assertUnchecked(verdict, ["growth", "load", "replication between clusters"], /m0 is too old/);
-      assert.deepEqual(verdict.gaps, []);
-    },
-  );
-
   it("does not call endpoints of two clusters healthy, and examines the larger one", async () => {
     await using single = await Cluster.start({ product: "quorate", members: 1 });
     await using pair = await Cluster.start({ product: "quorate", members: 2 });
@@ -251,13 +236,13 @@ describe("quorate ctl doctor", () => {
     "shares its events with the last release, as a command and after a rollback",
     { skip: NO_RELEASED_BUILD },
     async () => {
-      using released = unpackReleasedBuild("743dfa22");
+      using released = unpackReleasedBuild(PREVIOUS_RELEASE);
       await using cluster = await Cluster.start({ product: "quorate", members: 1 });
       const member = cluster.member(0);
       await member.stop("SIGTERM");
       const record = new EventRecord(join(member.dataDir, "member", "events"), silentLogger);
       await record.load();
-      for (const event of NEWER_EVENTS) record.add(event);
+      for (const event of RARE_EVENTS) record.add(event);
       await record.close();
 
       const endpoints = `--endpoints=${cluster.endpoints}`;
@@ -270,7 +255,7 @@ describe("quorate ctl doctor", () => {
         const old = (...words: string[]) => run([...released.command, "ctl", endpoints, ...words]);
         const [events, diagnosis] = await Promise.all([old("events", "-w", "json"), old("doctor")]);
         const own = await command(["ctl", endpoints, "events", "-w", "json"]);
-        for (const { kind } of NEWER_EVENTS)
+        for (const { kind } of RARE_EVENTS)
           for (const { stdout } of [events, own]) assert.ok(kindsOf(stdout).includes(kind), kind);
         assert.equal(diagnosis.stderr, "");
         assert.match(diagnosis.stdout, /^OK {7}m0 leads/m);

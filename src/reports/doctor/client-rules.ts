@@ -3,7 +3,7 @@
  * errors of clients are notes, which have the severity null, and appear in the summary at the end of the report.
  */
 import { isServerError } from "../../api/api-errors.ts";
-import { FAILING, isAnswer, TURNED_AWAY } from "../../api/client-failures.ts";
+import { FAILING, TURNED_AWAY } from "../../api/client-failures.ts";
 import { assertDefined } from "../../base/assert.ts";
 import { span } from "../../base/time-text.ts";
 import { withoutPort } from "../../base/urls.ts";
@@ -47,8 +47,6 @@ const REMEDIES: ReadonlyMap<string, string> = new Map([
 ]);
 const TLS_REMEDY =
   "Give it a valid certificate, or stop it. Check that it uses https and trusts the members' CA, and that their --trusted-ca-file has its CA (docs/tls.md).";
-const UNKNOWN_PROGRESS =
-  "The members reject these calls. Before 0.4.0, a member does not record whether other calls of that client succeed.";
 
 type Failure = ShownEvent & Period;
 
@@ -56,13 +54,13 @@ export function clientFaults(evidence: Evidence): Fault[] {
   const failures = evidence.events
     .filter((event) => isClientFailure(event, evidence))
     .map((event) => ({ ...event, ...periodOfAttempts(event, evidence) }));
-  const withoutProgress = failures.filter((failure) => showsNoProgress(failure, evidence));
+  const withoutProgress = failures.filter(showsNoProgress);
   const warnings = seriesOf(withoutProgress)
     .filter(isLasting)
-    .map((series) => faultOf(series, "warning", evidence));
+    .map((series) => faultOf(series, "warning"));
   // A member records the failures of a `failingClient` as `failedCalls` too.
   const notes = seriesOf(failures.filter(({ kind }) => kind !== "failingClient"))
-    .map((series) => faultOf(series, null, evidence))
+    .map((series) => faultOf(series, null))
     .filter(
       (note) => !warnings.some((one) => one.subject === note.subject && overlaps(one, note, 0)),
     );
@@ -88,16 +86,10 @@ function periodOfAttempts(event: ShownEvent, evidence: Evidence): Period {
   return periodOf(event, evidence, Math.max(QUIET_MS, 2 * usualPauseMs));
 }
 
-function showsNoProgress(failure: Failure, evidence: Evidence): boolean {
-  const { kind, cause } = failure;
+function showsNoProgress({ kind, cause }: Failure): boolean {
   if (kind === "rejectedConnections") return true;
   if (kind === "failingClient") return !FINAL_ERRORS.has(cause);
-  return FINAL_ERRORS.has(cause) || (!isAnswer(cause) && isProgressUnknown(failure, evidence));
-}
-
-/** Members before 0.4.0, which report no release, record only the failures of a client. */
-function isProgressUnknown({ member }: ShownEvent, { members }: Evidence): boolean {
-  return members.some(({ name, vitals }) => name === member && vitals?.release === "");
+  return FINAL_ERRORS.has(cause);
 }
 
 function subjectOf({ cause, method, address, user, reason }: ShownEvent): string {
@@ -120,7 +112,6 @@ function isLasting(series: readonly Failure[]): boolean {
 function faultOf(
   series: readonly Failure[],
   severity: "warning" | null,
-  evidence: Evidence,
 ): Fault {
   const latest = assertDefined(series.at(-1), "a series is not empty");
   const { fromMs, untilMs, isOngoing } = coveringPeriod(series);
@@ -141,12 +132,10 @@ function faultOf(
   const calls = `${counted(count, "call")}${latest.method && `, such as ${latest.method},`}`;
   const hint = severity === null && latest.cause === "leaseNotFound" ? ` ${LEASE_HISTORY}` : "";
   const remedy = REMEDIES.get(latest.cause);
-  const isGuessed = !FINAL_ERRORS.has(latest.cause) && isProgressUnknown(latest, evidence);
   return {
     ...fault,
     kind: "failingClient",
     cause: `${client} ${failing} with ${failureText(latest)}: ${calls} ${where}.${hint}`,
-    ...(isGuessed && { effect: UNKNOWN_PROGRESS }),
     ...(remedy !== undefined && { remedy }),
   };
 }

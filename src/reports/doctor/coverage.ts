@@ -13,9 +13,8 @@ import { counted, list } from "./words.ts";
 const REASONS = {
   silent: (names: string) => `${names} did not answer`,
   noEvents: (names: string) =>
-    `the events of ${names} could not be read, as with etcd and older releases`,
+    `the events of ${names} could not be read, as with etcd`,
   noMetrics: (names: string) => `the metrics of ${names} could not be read`,
-  older: (names: string) => `the release of ${names} is too old`,
   fewWrites: (names: string) => `${names} wrote too little lately`,
   fewTrips: (names: string) => `too few round trips of ${names} were measured`,
   noQuota: (names: string) => `${names} reported no quota`,
@@ -37,9 +36,6 @@ interface Subject {
 
 /** A member reports its vitals (figures about its present state) with its events, so one without vitals has no events either. */
 const needsEvents: Subject["obstacle"] = ({ vitals }) => (vitals === null ? "noEvents" : null);
-/** Earlier releases report vitals without `limits`, and record fewer kinds of events. */
-const needsRecentRelease: Subject["obstacle"] = (member, evidence) =>
-  needsEvents(member, evidence) ?? (member.vitals?.limits === null ? "older" : null);
 
 /** What the doctor checks. A member's `readings` are figures from its vitals or, for etcd, from its metrics. */
 const SUBJECTS: readonly Subject[] = [
@@ -75,12 +71,12 @@ const SUBJECTS: readonly Subject[] = [
     name: "growth",
     kinds: ["quota", "prefixLimit"],
     obstacle: (member, evidence) =>
-      needsRecentRelease(member, evidence) ?? (evidence.growth?.isComplete ? null : "noWriters"),
+      needsEvents(member, evidence) ?? (evidence.growth?.isComplete ? null : "noWriters"),
   },
   {
     name: "load",
     kinds: ["overloaded", "heavyCaller", "slowWatcher", "slowCalls", "connections"],
-    obstacle: needsRecentRelease,
+    obstacle: needsEvents,
   },
   { name: "failed calls", kinds: ["failedCalls", "failingClient"], obstacle: needsEvents },
   {
@@ -91,16 +87,15 @@ const SUBJECTS: readonly Subject[] = [
   {
     name: "certificates",
     kinds: ["certificate", "rejectedConnections"],
-    obstacle: needsRecentRelease,
+    obstacle: needsEvents,
     applies: (members) => members.some(({ readings }) => readings?.certificates.length),
   },
   {
     name: "replication between clusters",
     kinds: ["following", "secondWriter", "frozen"],
-    obstacle: needsRecentRelease,
-    // An earlier release (no `limits`) does not tell whether there is another cluster.
+    obstacle: needsEvents,
     applies: (members) =>
-      members.some(({ vitals }) => vitals?.hasOtherCluster === true || vitals?.limits === null),
+      members.some(({ vitals }) => vitals?.hasOtherCluster === true),
   },
 ];
 

@@ -73,7 +73,7 @@ function unreadyFaults(member: MemberEvidence, evidence: Evidence): Fault[] {
   const { name, status, vitals, isLearner, isEndpoint } = member;
   // A learner is not meant to serve clients.
   if (status === null || (isLearner && isEndpoint !== true)) return [];
-  // etcd and releases before 0.3.0 report no state.
+  // etcd reports no state.
   const stateByStatus = status.hasLeader ? "serving" : "leaderless";
   const state = isLearner ? "learner" : (toMemberState(vitals?.state ?? "") ?? stateByStatus);
   const { isReady, means } = MEMBER_STATES[state];

@@ -1,6 +1,6 @@
 /**
  * Declares the evidence that the rules of `doctor` judge. It is plain JSON without stored keys or values. Its times use the clock
- * of the caller, which is the machine that runs `doctor`. etcd and older releases have no vitals, so their metrics are read
+ * of the caller, which is the machine that runs `doctor`. etcd has no vitals, so its metrics are read
  * instead.
  */
 import type { ShownEvent, ShownVitals } from "../events-report.ts";
@@ -64,7 +64,7 @@ export interface MemberEvidence {
   readonly refusingUrls?: readonly string[];
   readonly status: Status | null;
   readonly readings: Readings | null;
-  /** Null for etcd and older releases. */
+  /** Null for etcd. */
   readonly vitals: ShownVitals | null;
 }
 

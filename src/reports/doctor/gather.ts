@@ -1,6 +1,6 @@
 /**
  * Gathers the evidence for `doctor`. Each member is asked separately, so no quorum is needed. A Quorate member reports its events
- * and its vitals. etcd and older releases have neither, so their metrics are read instead. Whatever cannot be read becomes a gap
+ * and its vitals. etcd has neither, so its metrics are read instead. Whatever cannot be read becomes a gap
  * in the report.
  */
 import { isSidelined, OTHER_HISTORY, OUTVOTED, SUSPENDED } from "../../api/boot.ts";
@@ -34,7 +34,7 @@ const ALARM = /memberID:\s*(\d+)\s+alarm:\s*(NOSPACE|CORRUPT)|alarm:\s*(CORRUPT)
 
 export interface GatherOptions extends DepthOptions {
   readonly sinceUnixMs: number;
-  /** The client's TLS options. They are needed to read the metrics of etcd and of older releases. */
+  /** The client's TLS options. They are needed to read the metrics of etcd. */
   readonly tls?: TlsOptions | undefined;
 }
 
@@ -164,8 +164,8 @@ function observedOf(
 }
 
 /**
- * Returns the report on the clients that write most, or null if no member counts writes. A member counts them if its vitals have
- * `limits`, which those of older releases lack. The other members are not asked, and already have a gap in the report.
+ * Returns the report on the clients that write most, or null if no member counts writes. Members without vitals, such as
+ * etcd's, are not asked, and already have a gap in the report.
  */
 async function readWritersIfCounted(
   client: Client,
@@ -173,7 +173,7 @@ async function readWritersIfCounted(
   vitals: readonly ShownVitals[],
 ): Promise<WritersReport | null> {
   const reached = survey.reached.filter(({ id }) =>
-    vitals.some(({ memberId, limits }) => memberId === idText(id) && limits !== null),
+    vitals.some(({ memberId }) => memberId === idText(id)),
   );
   if (reached.length === 0) return null;
   return await readWriters(client, { survey: { reached, unreached: [] } });
@@ -283,11 +283,7 @@ function readingsFrom(vitals: ShownVitals): Readings {
     return { peer: name, isConnected, stateMs, roundTripMs };
   });
   const { certificates, disk } = vitals;
-  // An earlier release, whose vitals have no `limits`, reports no median, but only the mean of the last seconds.
-  const usualWrite =
-    vitals.limits === null
-      ? { ms: disk.writeMeanMicros / 1000, samples: disk.writes }
-      : { ms: disk.writeMedianMicros / 1000, samples: disk.medianWrites };
+  const usualWrite = { ms: disk.writeMedianMicros / 1000, samples: disk.medianWrites };
   const isDiskFull = disk.isFull;
   return { clock: clockOf(vitals), links, certificates, isDiskFull, usualWrite, totals: null };
 }

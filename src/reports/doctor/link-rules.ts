@@ -8,7 +8,7 @@
  * - An episode that the observer has recorded. Such a spell is "dated".
  * - The present state of the link. Such a spell is "undated", because its start is unknown. `ongoingPeriod` marks it so.
  *
- * A member whose `vitals` are null runs etcd or an older release, and records no events.
+ * A member whose `vitals` are null runs etcd, and records no events.
  */
 import { span } from "../../base/time-text.ts";
 import type { ShownEvent } from "../events-report.ts";
@@ -154,7 +154,7 @@ function recordedSpells(evidence: Evidence, kind: string): (Spell & { readonly c
 
 /** Returns the spells in which a link was down. */
 function unreachableSpells(evidence: Evidence): Spell[] {
-  // etcd and older releases have no vitals and record no events, so the present state of their links is used instead.
+  // etcd has no vitals and records no events, so the present state of its links is used instead.
   const present = evidence.members.flatMap(({ name: observer, readings, vitals }) =>
     (vitals === null ? (readings?.links ?? []) : [])
       .filter(({ isConnected }) => !isConnected)

@@ -1,6 +1,6 @@
 /**
  * Reads `/metrics` for the doctor, which falls back on them if a member reports no vitals (Quorate's figures about its present
- * state). Such a member is etcd, an older release, or a member at which no user can log in.
+ * state). Such a member is etcd, or a member at which no user can log in.
  */
 import { get as getPlain, type IncomingMessage } from "node:http";
 import { get as getSecure, type RequestOptions } from "node:https";

@@ -112,7 +112,7 @@ async function largestPart(
 ): Promise<string[]> {
   // In a store that is still far from full, the largest part need not be the one that grows.
   if (membersNearQuota(evidence).length === 0) return [];
-  // etcd and older releases, which report no `vitals`, cannot count their own keys, so this client would have to read them all.
+  // etcd, which reports no `vitals`, cannot count its own keys, so this client would have to read them all.
   // The error's message completes "Could not find out what fills the store: …".
   const mustScan = evidence.members.some(
     ({ status, vitals }) => status !== null && vitals === null,

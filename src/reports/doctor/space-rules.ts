@@ -103,7 +103,7 @@ function prefixLimitFaults(evidence: Evidence): Fault[] {
 }
 
 /**
- * Reports files that are mostly unused, but only on etcd and earlier releases, where unused space counts toward the quota.
+ * Reports files that are mostly unused, but only on etcd, where unused space counts toward the quota.
  * Members that report `quotaUsedBytes` do not count that space, and also release it by themselves.
  */
 function fragmentationFaults(evidence: Evidence): Fault[] {

@@ -3,7 +3,7 @@
  * faults that it finds in the evidence, which has these parts for each member:
  *
  * - `status` is the member's answer to a request for its status, or null if it does not answer. `silence` then says why.
- * - `vitals` are the figures that a Quorate member reports about itself. They are null for etcd and older releases.
+ * - `vitals` are the figures that a Quorate member reports about itself. They are null for etcd.
  * - `readings` are the figures that can be taken from the vitals or, without them, from the metrics.
  *
  * `ongoingPeriod(evidence, forMs)` returns the period of a fault that has lasted `forMs` and still goes on. If several equally

@@ -90,7 +90,7 @@ const VITAL_CHARTS: readonly ChartSpec<VitalsReport>[] = [
 
 const LAG_CHART = statusChart("Lag in entries", ENTRIES, "lag");
 
-/** The charts for etcd and older releases, which report no vitals. */
+/** The charts for etcd, which reports no vitals. */
 const STATUS_CHARTS: readonly ChartSpec<Overview>[] = [
   {
     title: "Revisions per second",

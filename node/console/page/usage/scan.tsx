@@ -42,7 +42,7 @@ export function ScanOffer({ isRunning, error, start }: Scan): VNode {
     <div class="scan">
       <Empty icon="usage" title={error === null ? "Not counted yet" : "Could not read the keys"}>
         {error === null
-          ? "The member runs etcd or an older release of Quorate. To count, the console must read every key here with its value, which adds load to the member."
+          ? "The member runs etcd. To count, the console must read every key here with its value, which adds load to the member."
           : sentence(error.message)}
       </Empty>
       <button class="button" onClick={start}>

@@ -51,15 +51,6 @@ describe("a client that keeps failing", () => {
     assert.deepEqual(found([...bursts, failed("b", 0, "authFailed", 500, { count: 4 })]), []);
   });
 
-  it("is judged by its failures alone at a member of 0.3.0, unless it cancels its calls", () => {
-    const members = NAMES.map((name) => {
-      return { ...healthy(name), vitals: { ...vitalsOf(name), release: "" } };
-    });
-    const events = [failed("a", 0, "compacted", 40), failed("b", 0, "cancelled", 40)];
-    assert.deepEqual(found(events, { members }), ["warning failingClient -"]);
-    assert.match(judge(evidence(events, { members })).findings[0]?.effect ?? "", /Before 0\.4\.0/);
-  });
-
   it("may fail in its handshakes, unless they are a health check or part of a cut", () => {
     const handshakes = (cause: string, reason: string): ShownEvent =>
       event("a", 0, `rejectedConnections ${cause}`, { count: 6, durationMs: 30_000, reason });

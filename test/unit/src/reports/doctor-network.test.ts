@@ -86,7 +86,7 @@ describe("the network", () => {
     assert.deepEqual(found([...pieces, start]), ["warning crashed c"]);
   });
 
-  it("is not to blame for the restart of an older release, which records none", () => {
+  it("is not to blame for the restart of etcd, which records none", () => {
     const members = [
       healthy("a"),
       ...["b", "c"].map((name) => ({ ...healthy(name), vitals: null })),

@@ -317,12 +317,6 @@ describe("what could not be checked", () => {
   const withB = (b: MemberEvidence) =>
     judge(evidence([], { members: [healthy("a"), b, healthy("c")] }));
 
-  it("includes what an older release does not record", () => {
-    const older = { ...healthy("b"), vitals: { ...vitalsOf("b"), limits: null } };
-    const subjects = ["growth", "load", "replication between clusters"];
-    assertUnchecked(withB(older), subjects, /the release of b is too old/);
-  });
-
   it("includes what has too few samples, however slow they are", () => {
     const links = [{ peer: "a", isConnected: true, stateMs: 1_000, roundTripMs: null }];
     const diagnosis = withB(healthy("b", { usualWrite: { ms: 500, samples: 3 }, links }));
