@@ -1,5 +1,5 @@
 // @needs etcd
-/** The examples and the manual's programs of each release since 0.3.0 compile and run unchanged with today's client library. */
+/** The examples and the manual's programs of the previous release compile and run unchanged with today's client library. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,14 +9,9 @@ import { Cluster } from "../support/cluster.ts";
 import { codeBlocks } from "../support/markdown.ts";
 import { run, succeed } from "../support/tools.ts";
 import { ROOT } from "../support/scan.ts";
-import { type Release, releasesSince } from "../support/releases.ts";
+import { PREVIOUS_RELEASE } from "../support/releases.ts";
 
-const PROGRAM_COUNTS = new Map<Release, number>([
-  ["f4ed1419", 8],
-  ["64cfac89", 10],
-  ["a7650d3d", 10],
-  ["f4af8784", 10],
-]);
+const PROGRAM_COUNT = 10;
 const LOCAL_ENDPOINTS = /\["127\.0\.0\.1:2379".*?\]/;
 
 /** The last line that each example prints. */
@@ -34,18 +29,14 @@ export const row: KeyValue = {
   key: bytes, value: bytes, createRevision: 1, modRevision: 1, version: 1, lease: 0n, keyText: "", text: "", json: () => null,
 };`;
 
-const CASES = releasesSince("f4ed1419").flatMap((release) =>
-  (["quorate", "etcd"] as const).map((product) => ({ release, product })),
-);
-
-for (const { release, product } of CASES)
-  describe(`of release ${release}, with ${product}`, () => {
+for (const product of ["quorate", "etcd"] as const)
+  describe(`of the previous release, with ${product}`, () => {
     const folder = mkdtempSync(join(tmpdir(), "released-programs-"));
     const programs: string[] = [];
     let cluster: Cluster;
 
     function released(path: string): Promise<string> {
-      return succeed(["git", "show", `${release}:${path}`], { cwd: ROOT });
+      return succeed(["git", "show", `${PREVIOUS_RELEASE}:${path}`], { cwd: ROOT });
     }
 
     function save(name: string, text: string): void {
@@ -71,7 +62,7 @@ for (const { release, product } of CASES)
         save(`manual-${at}.mjs`, code.replace(LOCAL_ENDPOINTS, `["${cluster.endpoints}"]`));
         programs.push(`manual-${at}.mjs`);
       }
-      assert.equal(programs.length, PROGRAM_COUNTS.get(release));
+      assert.equal(programs.length, PROGRAM_COUNT);
     });
     after(async () => {
       await cluster.stop();

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { run } from "../support/tools.ts";
-import { RELEASES, unpack } from "../support/releases.ts";
+import { SUPPORTED_RELEASES, unpack } from "../support/releases.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -30,7 +30,7 @@ function checkOf(types: readonly string[], values: readonly string[]): string {
   return lines.join("\n");
 }
 
-for (const release of RELEASES)
+for (const release of SUPPORTED_RELEASES)
   it(`the client library exports all names of release ${release}, with compatible types`, async () => {
     const folder = mkdtempSync(join(tmpdir(), "released-types-"));
     try {

@@ -22,6 +22,9 @@ export type Release = (typeof RELEASES)[number];
 /** The build of the previous release, which members of this build must work with. */
 export const PREVIOUS_RELEASE: Release = "f4af8784";
 
+/** Programs that were written for these releases keep working. The data of all releases stays readable. */
+export const SUPPORTED_RELEASES: readonly Release[] = releasesSince("a7650d3d");
+
 /** The first release has no standby and no archive, and its custom resources were not recorded. */
 export const LATER_RELEASES: readonly Release[] = releasesSince("9eda67a4");
 /** These know only store format 1. */

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { ROOT } from "../../support/scan.ts";
-import { fileOf, RELEASES } from "../../support/releases.ts";
+import { fileOf, SUPPORTED_RELEASES } from "../../support/releases.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { type Finished, run, tool } from "../../support/tools.ts";
 import { CHART, helm } from "../support/helm.ts";
@@ -49,7 +49,7 @@ describe("releases of the chart", () => {
     kubectl("get", "crd", "quorateclusters.quorate.io", "-o", OWNER);
 
   it("of earlier versions can be upgraded", async () => {
-    const charts = RELEASES.map((release) => fileOf(release, "chart.tar.gz"));
+    const charts = SUPPORTED_RELEASES.map((release) => fileOf(release, "chart.tar.gz"));
     for (const chart of charts)
       await succeed("upgrade", `system/${NAME}`, chart, "--install", "--create-namespace");
     const image = ["get", "deployment", NAME, "--namespace=system", "-o", "jsonpath={..image}"];

@@ -18,17 +18,12 @@ import { Witness } from "./witness.ts";
 
 export const STEP_MS_MAX = 300_000;
 
-/** What the members of a release report. Those of 0.1.0 report no commit. */
+/** What the members of a release report. */
 const COMMITS: Readonly<Record<string, string>> = {
-  "0.2.0": "c00d1e955bf7a5ddad583da389eefe2dcf2dbd56",
-  "0.3.0": "f4ed14199b207d8abf7c3e88010bc54e896865d5",
-  "0.4.0": "64cfac895ad14822118885ff40e35ccef1acd83f",
   "0.5.0": "f4af87847634dfe5be739cfe8860be9a3c2618f7",
 };
 
-const TEXT = ["upgrade", "release-0.1.0", "release-0.2.0", "release-0.3.0", "release-0.4.0"]
-  .map((page) => readFileSync(join(ROOT, `docs/${page}.md`), "utf8"))
-  .join("\n");
+const TEXT = readFileSync(join(ROOT, "docs/upgrade.md"), "utf8");
 
 function blockIn(heading: string, index = 0): string {
   const [, rest = ""] = TEXT.split(`\n### ${heading}\n`);
@@ -41,14 +36,8 @@ function blockIn(heading: string, index = 0): string {
 export const PAGE = {
   deploy: blockIn("Upgrade the operator"),
   members: blockIn("Upgrade the members"),
-  membersFromFirst: blockIn("Upgrade from 0.1.0"),
-  membersFromSecond: blockIn("Upgrade from 0.2.0"),
-  membersFromThird: blockIn("Upgrade from 0.3.0"),
-  membersFromFourth: blockIn("Upgrade from 0.4.0"),
   membersBack: blockIn("Go back on Kubernetes", 0),
   helmBack: blockIn("Go back on Kubernetes", 1),
-  convert: blockIn("Go back to 0.1.0 on Kubernetes", 0),
-  membersBackToFirst: blockIn("Go back to 0.1.0 on Kubernetes", 1),
 } as const;
 
 export class Upgrade {
@@ -60,7 +49,7 @@ export class Upgrade {
 
   constructor(namespace: string) {
     this.cluster = new ClusterUnderTest({ namespace, name: "kv" });
-    // Nodes keep images, and the builds of 0.1.0 share a tag.
+    // Nodes keep images, and different builds may share a tag.
     this.#registry = `${REGISTRY}/${namespace}`;
     this.newImage = this.image(buildTag());
   }

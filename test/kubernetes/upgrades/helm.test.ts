@@ -1,32 +1,21 @@
-/** docs/upgrade.md from 0.1.0 and back, for an installation from Helm. That build reads only store format 1. */
+/** docs/upgrade.md from 0.5.0 and back, for an installation from Helm. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { QUORATE_VERSION } from "../../../src/base/version.ts";
 import { NO_BUILDS, releasedBuild } from "../support/builds.ts";
 import { NO_REGISTRY } from "../support/image.ts";
 import { PAGE, STEP_MS_MAX, Upgrade } from "../support/upgrade.ts";
 
 const USER_IS_READY = "kubectl wait quorateuser/web --for=condition=Ready --timeout=2m";
 
-describe("9eda67a4, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, () => {
+describe("0.5.0, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, () => {
   const upgrade = new Upgrade("e2e-upgrade-helm");
   const { cluster, newImage } = upgrade;
-  const [oldImage, secondImage] = [upgrade.image("0.1.0"), upgrade.image("0.2.0")];
-  const [thirdImage, fourthImage] = [upgrade.image("0.3.0"), upgrade.image("0.4.0")];
-  const fifthImage = upgrade.image("0.5.0");
-  const { image, source } = releasedBuild("9eda67a4");
+  const oldImage = upgrade.image("0.5.0");
+  const { image, source } = releasedBuild("f4af8784");
 
   before(async () => {
     await upgrade.start(async () => {
       await upgrade.type(`buildah push ${image.name} docker://${oldImage.name}`);
-      const second = releasedBuild("c00d1e95").image;
-      await upgrade.type(`buildah push ${second.name} docker://${secondImage.name}`);
-      const third = releasedBuild("f4ed1419").image;
-      await upgrade.type(`buildah push ${third.name} docker://${thirdImage.name}`);
-      const fourth = releasedBuild("64cfac89").image;
-      await upgrade.type(`buildah push ${fourth.name} docker://${fourthImage.name}`);
-      const fifth = releasedBuild("f4af8784").image;
-      await upgrade.type(`buildah push ${fifth.name} docker://${fifthImage.name}`);
       const flags = `--namespace quorate-system --create-namespace --set image.repository=${oldImage.repository} --wait`;
       await upgrade.type(`helm install quorate-operator charts/quorate-operator ${flags}`, {
         cwd: source,
@@ -48,7 +37,6 @@ describe("9eda67a4, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, ()
   it("upgrades its operator with the printed command, and no member restarts", () =>
     upgrade.changeOperator(newImage, async () => {
       const output = await upgrade.type(PAGE.deploy, { exitCode: 1 });
-      assert.match(output, /\/kv runs 0\.1\.0, .* to 0\.2 first/);
       await upgrade.type(/^ {2}helm .*/m.exec(output)?.[0] ?? assert.fail(output));
     }));
 
@@ -69,43 +57,22 @@ describe("9eda67a4, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, ()
     assert.equal(owners, "kv data-kv-0 data-kv-1 data-kv-2");
   });
 
-  it("refuses to skip 0.2.0, and says what to do", async () => {
-    await upgrade.assertRefuses(QUORATE_VERSION, /after 0\.1\.0: go to 0\.2 first/, oldImage);
+  it("refuses a version that is too old, and says what to do", async () => {
+    await upgrade.assertRefuses("0.4.0", /too old, .* specify 0\.5\.0 or later/, oldImage);
     await cluster.patch({ version: oldImage.tag });
     await cluster.ready(STEP_MS_MAX);
   });
 
   it("rolls back an upgrade whose first member does not start", () =>
-    upgrade.failAndRollBack(oldImage, secondImage));
+    upgrade.failAndRollBack(oldImage, newImage));
 
-  it("upgrades its members through 0.2.0, 0.3.0, 0.4.0, and 0.5.0", async () => {
-    await upgrade.type(PAGE.membersFromFirst);
-    await upgrade.assertMembersRun(secondImage);
-    await upgrade.type(PAGE.membersFromSecond);
-    await upgrade.assertMembersRun(thirdImage);
-    await upgrade.type(PAGE.membersFromThird);
-    await upgrade.assertMembersRun(fourthImage);
-    await upgrade.type(PAGE.membersFromFourth);
-    await upgrade.assertMembersRun(fifthImage);
+  it("upgrades its members", async () => {
     await upgrade.type(PAGE.members);
     await upgrade.assertMembersRun(newImage);
   });
 
-  it("refuses the way back from 0.2.0 before a member stops, once a store has format 2", async () => {
-    for (const earlier of [fifthImage, fourthImage, thirdImage]) {
-      await upgrade.type(PAGE.membersBack.replace(fifthImage.tag, earlier.tag));
-      await upgrade.assertMembersRun(earlier);
-    }
-    // Without the flag, members would convert after 30 minutes.
-    const server = { extraArgs: { "store-format": "2" } };
-    await cluster.patch({ version: secondImage.tag, server });
-    await cluster.ready(STEP_MS_MAX);
-    await upgrade.assertRefuses(oldImage.tag, /cannot read store format 2/, secondImage);
-  });
-
-  it("goes back after a conversion", async () => {
-    await upgrade.type(PAGE.convert);
-    await upgrade.type(PAGE.membersBackToFirst);
+  it("goes back", async () => {
+    await upgrade.type(PAGE.membersBack);
     await upgrade.assertMembersRun(oldImage);
   });
 

@@ -1,4 +1,4 @@
-/** Clusters of earlier releases get a CA for peers from an upgrade of the operator alone, under a writer, and can go back. */
+/** The operator leaves a cluster of 0.4.0 running under a writer, gives it a CA for peers, and can be rolled back. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { until } from "../../support/tools.ts";
@@ -76,8 +76,8 @@ async function openPeerPorts({ cluster, box }: Running): Promise<number> {
   ).length;
 }
 
-describe("clusters of 0.3.0 and 0.4.0", { skip: NO_BUILDS }, () => {
-  const [third, fourth] = [releasedBuild("f4ed1419"), releasedBuild("64cfac89")];
+describe("clusters of 0.4.0", { skip: NO_BUILDS }, () => {
+  const fourth = releasedBuild("64cfac89");
   let all: Running[] = [];
 
   /** Asserts that `change` restarts no member, and that the applications notice nothing. */
@@ -99,7 +99,6 @@ describe("clusters of 0.3.0 and 0.4.0", { skip: NO_BUILDS }, () => {
     await uninstallOperator();
     await runOperator(fourth.source, fourth.image);
     all = [
-      await start("e2e-peers-third", third.image),
       await start("e2e-peers-fourth", fourth.image),
     ];
     for (const each of all) assert.equal(await openPeerPorts(each), 3);
@@ -115,7 +114,7 @@ describe("clusters of 0.3.0 and 0.4.0", { skip: NO_BUILDS }, () => {
       for (const each of all) {
         await each.cluster.untilCondition("AccessAtRisk", "False", MOVE_MS_MAX);
         assert.equal(await openPeerPorts(each), 0);
-        await each.cluster.ready(STEP_MS_MAX);
+        await each.cluster.says(/^UnsupportedVersion: the members run 0\.4\.0/);
       }
     }));
 

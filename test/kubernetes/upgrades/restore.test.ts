@@ -1,4 +1,4 @@
-/** This operator restores members of 743dfa22, as after an upgrade of the operator alone. */
+/** This operator restores members of 0.5.0 with its image of Node 24, as after an upgrade of the operator alone. */
 import assert from "node:assert/strict";
 import { type TestContext, describe, it } from "node:test";
 import { NO_BUILDS, releasedBuild } from "../support/builds.ts";
@@ -17,7 +17,7 @@ async function archived(
   placeOf: (node: string) => string | Promise<string>,
 ): Promise<{ readonly cluster: ClusterUnderTest; readonly box: Toolbox }> {
   await installOperator();
-  const { repository, tag: version } = releasedBuild("743dfa22").image;
+  const { repository, tag: version } = releasedBuild("a7650d3d").image;
   const image = { repository, pullPolicy: "Never" };
   const cluster = await ClusterUnderTest.create(namespace, { replicas: 1, version, image });
   test.after(() => cluster.remove());
@@ -50,7 +50,7 @@ async function assertRestoresByID(cluster: ClusterUnderTest, box: Toolbox): Prom
   assert.equal(await box.ctl("get", "owner", "--print-value-only"), "first");
 }
 
-describe("members of 743dfa22", { skip: NO_BUILDS }, () => {
+describe("members of 0.5.0", { skip: NO_BUILDS }, () => {
   it("get the data of the cluster that is named, from an archive on another node", async (test) => {
     const { cluster, box } = await archived(test, "e2e-restore-released", nodeOtherThan);
     await assertRestoresByID(cluster, box);
