@@ -23,10 +23,7 @@ export interface MinorVersion {
   readonly minor: number;
 }
 
-/**
- * The version to assume if none is recorded. Quorate's first releases serve 3.6. They do not report that to their peers, and they
- * record the cluster version only for a downgrade.
- */
+/** The version to assume if the data records none. */
 const FIRST_CLUSTER_VERSION = "3.6.0";
 /** The first version of etcd whose database records its storage version. */
 const FIRST_WITH_STORAGE_VERSION: MinorVersion = { major: 3, minor: 6 };

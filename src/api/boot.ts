@@ -65,11 +65,10 @@ export interface BootReport {
   readonly reason: string;
   readonly name: string;
   readonly version: string;
-  /** Absent in the reports of 0.1.0. */
+  /** The Git commit of the member's build. */
   readonly commit?: string;
   /**
-   * The formats that a release must be able to read to run on this member's data. Absent while the member is not running, and
-   * absent in the reports of 0.1.0.
+   * The formats that a release must be able to read to run on this member's data. Absent while the member is not running.
    */
   readonly needs?: Formats;
   readonly memberId: string | null;
@@ -90,7 +89,7 @@ export interface BootReport {
   readonly refusal?: string;
   /** Set while the member serves, but is not ready because it is much slower than its peers. */
   readonly isImpaired?: true;
-  /** A name in `member-states.ts`. Absent while the member is not running, and absent in the reports of releases before 0.3.0. */
+  /** A name in `member-states.ts`. Absent while the member is not running. */
   readonly state?: string;
   /**
    * The namespace from which the pod or its disk was copied. Such a member is fenced, because it would otherwise join the
@@ -101,9 +100,9 @@ export interface BootReport {
    * The certificates in use, from which the operator sees that new ones were loaded. Fingerprints are SHA-256 in lowercase hex.
    */
   readonly tls: { readonly client: TlsInUse | null; readonly peer: TlsInUse | null };
-  /** Absent while the member is not running, and absent in the reports of earlier releases. */
+  /** Absent while the member is not running. */
   readonly memory?: MemoryReport;
-  /** Set while the member is getting further with a snapshot or with the log. Absent in the reports of releases before 0.5.0. */
+  /** Set while the member is getting further with a snapshot or with the log. */
   readonly copy?: CopyReport;
 }
 

@@ -83,7 +83,7 @@ export const MEMBER_STATES = {
 export type MemberState = keyof typeof MEMBER_STATES;
 
 /**
- * Returns the state with this name. Returns null for the empty name that earlier releases report, and for a state that only a
+ * Returns the state with this name. Returns null for the empty name, and for a state that only a
  * later release knows.
  */
 export function toMemberState(name: string): MemberState | null {

@@ -114,7 +114,7 @@ export function toClientError(thrown: unknown): ClientError {
   return new ClientError("unknown", message, { cause: thrown });
 }
 
-/** For `catch`: returns null if the server lacks the method, as etcd or an older release may. Throws any other error. */
+/** For `catch`: returns null if the server lacks the method, as etcd may. Throws any other error. */
 export function nullIfUnimplemented(thrown: unknown): null {
   if (thrown instanceof ClientError && thrown.code === "unimplemented") return null;
   throw thrown;

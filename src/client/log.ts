@@ -144,7 +144,7 @@ export class Log {
 
   /**
    * Asks the members among the client's endpoints to keep their entries from `fromIndex` on, while their disks have room. Use
-   * it while you copy a snapshot. Resolves with the endpoints that have agreed. Members before 0.5.0 keep at most 512 MiB.
+   * it while you copy a snapshot. Resolves with the endpoints that have agreed.
    */
   async keep(options: LogKeepOptions): Promise<string[]> {
     check("options", options, LOG_KEEP_OPTIONS);

@@ -1,7 +1,7 @@
 /**
  * Builds the report of what fills the store, for the command line and the console. The figures come from a count (`UsageCount`):
- * one pass over the keys that adds up their number and size for each row of the report. Normally, a member does that. etcd and
- * older releases of Quorate cannot, so their keys are read and counted here.
+ * one pass over the keys that adds up their number and size for each row of the report. Normally, a member does that. etcd
+ * cannot, so its keys are read and counted here.
  */
 import type { StatusResponse } from "../api/gen/maintenance.ts";
 import { Usage } from "../api/gen/methods.ts";

@@ -229,7 +229,7 @@ export class Authorizer {
 
   /**
    * Whether the permissions cover a range. A range is empty if it ends where it begins, or before. For an empty range, the rules
-   * of etcd 3.7 check only its start key. The rules of 3.6 reject the request, because older releases of Quorate did.
+   * of etcd 3.7 check only its start key. The rules of 3.6 reject the request, as stored entries of that version expect.
    */
   #covers(coverage: Coverage, { key, rangeEnd }: KeyRange): boolean {
     const interval = toInterval(key, rangeEnd);

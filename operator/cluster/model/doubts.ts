@@ -42,7 +42,7 @@ export function doubtOf(view: ClusterView, slot: MemberSlot): Doubt | null {
 
 /**
  * Returns the doubt in the claim's annotation, or null if there is none. An existing journal is right about the claim that was
- * annotated, because an earlier release settles a doubt without removing the annotation. But it knows nothing about a copy.
+ * annotated, because 0.5.0 settles a doubt without removing the annotation. But it knows nothing about a copy.
  */
 export function annotatedDoubt(
   view: Pick<ClusterView, "observed">,

@@ -1,6 +1,6 @@
 /**
  * Declares what the journal records about the data on the members' volumes. It is recorded because a member that is stopped or
- * restarting cannot report it again. Earlier releases keep these records, but ignore them.
+ * restarting cannot report it again. Releases before 0.5.0 keep these records, but ignore them.
  */
 import type { Backoff } from "../../../src/base/backoff.ts";
 import type { HistoryHash } from "../../members/port.ts";
@@ -102,7 +102,7 @@ export interface SetAsideCopy {
   readonly bytes: number;
   /** Whether a seed has set it aside. The task of any other restore has acknowledged the loss of the data. */
   readonly isFromSeed: boolean;
-  /** When the data was set aside. Absent if only the member has reported the copy, or an earlier release has recorded it. */
+  /** When the data was set aside. Absent if only the member has reported the copy, or 0.5.0 has recorded it. */
   readonly time?: string;
   /** As `previousRevision` of the restore. */
   readonly revision?: number;

@@ -3,7 +3,7 @@
  *
  * There are two defaults. A cluster that starts empty gets one that leaves room on its volumes to restore a full database. Any
  * other cluster gets a higher one, because its data may come from a cluster that had it. The journal records only the lower
- * default, so a journal that is lost, or was written by an earlier release, never lowers a quota.
+ * default, so a journal that is lost, or was written by 0.5.0 or earlier, never lowers a quota.
  */
 import type { QuorateClusterSpec } from "../../api/gen/types.ts";
 import { quantityOf } from "../../api/quantity.ts";

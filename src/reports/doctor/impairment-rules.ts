@@ -18,7 +18,7 @@ const EXPLAINING_KINDS: Readonly<Record<Impairment, readonly [FaultKind, ...Faul
 
 /**
  * Returns the text about the effect of an impairment. Depending on its state, an impaired member forwards calls to its peers, or
- * sends its clients there. Members of release 0.2.0 report no state and always do the latter, as in the state "slow".
+ * sends its clients there.
  */
 function effectOf(state: string): string {
   const { calls } = MEMBER_STATES[toMemberState(state) ?? "slow"];

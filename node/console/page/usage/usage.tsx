@@ -1,6 +1,6 @@
 /**
- * The usage page, which shows what fills the store. A member normally counts the keys and bytes itself. etcd and older releases
- * cannot, so their report is null, and the page offers a scan that reads all keys instead.
+ * The usage page, which shows what fills the store. A member normally counts the keys and bytes itself. etcd
+ * cannot, so its report is null, and the page offers a scan that reads all keys instead.
  */
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";

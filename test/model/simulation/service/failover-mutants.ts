@@ -13,8 +13,8 @@ const IS_SLOW = {
 export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
   "a connection that is reset counts as refused": {
     file: "node/peer/absence.ts",
-    find: "isRefused && this.#mayBeReplaced",
-    replace: "this.#mayBeReplaced",
+    find: "isRefused && this.#hasRun",
+    replace: "this.#hasRun",
     ...UNSEATS,
   },
   "the first refusal proves that the leader is dead": {

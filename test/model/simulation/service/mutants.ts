@@ -170,8 +170,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a promotion goes on with the next revision": {
     file: "node/follow/promote.ts",
-    find: "if (lacking.length > 0) {",
-    replace: "if (true) {",
+    find: "const bumpRevision = ",
+    replace: "const bumpRevision = 0 * ",
     claim: "a revision has one meaning",
     needs: ["standby"],
   },
