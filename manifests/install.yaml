@@ -3037,7 +3037,7 @@ spec:
                       x-kubernetes-list-type: set
                   type: object
                 version:
-                  description: Version of Quorate that the members run, such as "0.3.0", or the image tag of one build, such as "0.3.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that created the cluster.
+                  description: Version of Quorate that the members run, such as "0.6.0", or the image tag of one build, such as "0.6.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that created the cluster.
                   maxLength: 64
                   type: string
                   x-kubernetes-validations:
@@ -3402,7 +3402,7 @@ spec:
                     description: A pod and its member.
                     properties:
                       commit:
-                        description: Git commit of the member's build. Members of version 0.1.0 do not report a commit.
+                        description: Git commit of the member's build.
                         maxLength: 253
                         type: string
                       dbSize:
@@ -3776,7 +3776,7 @@ spec:
                   description: Prepares the cluster for the previous minor version. After the task has completed, set the cluster's spec.version to that version.
                   properties:
                     version:
-                      description: The version of Quorate to downgrade to, such as "0.2.0". Must belong to the previous minor version.
+                      description: The version of Quorate to downgrade to, such as "0.5.0". Must belong to the previous minor version.
                       maxLength: 64
                       type: string
                       x-kubernetes-validations:

@@ -111,7 +111,7 @@ spec:
                 version:
                   type: string
                   maxLength: 64
-                  description: Version of Quorate that the members run, such as "0.3.0", or the image tag of one build, such as "0.3.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that created the cluster.
+                  description: Version of Quorate that the members run, such as "0.6.0", or the image tag of one build, such as "0.6.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that created the cluster.
                   x-kubernetes-validations:
                     - rule: self.matches('^(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)(-[0-9A-Za-z-]+(\\.[0-9A-Za-z-]+)*)?$')
                       message: must be major.minor.patch without a leading v, such as "1.4.2" or "1.4.2-1a2b3c4d"
@@ -2021,7 +2021,7 @@ spec:
                       commit:
                         type: string
                         maxLength: 253
-                        description: Git commit of the member's build. Members of version 0.1.0 do not report a commit.
+                        description: Git commit of the member's build.
                       node:
                         type: string
                         maxLength: 253

@@ -127,9 +127,7 @@ function memberVersions({
 }: Pick<ClusterVersionContext, "identity" | "machine" | "links">): (MinorVersion | null)[] {
   const peers = machine.members.list().filter(({ id }) => id !== identity.memberId);
   const versions = peers.map(({ id }) => links.etcdVersionOf(id as MemberId));
-  return [ETCD_VERSION, ...versions].map((version) =>
-    version === null ? null : minorOf(version),
-  );
+  return [ETCD_VERSION, ...versions].map((version) => (version === null ? null : minorOf(version)));
 }
 
 /**

@@ -12,7 +12,9 @@ import {
   commandName,
   encodeCommand,
   INTERNAL_ORIGIN,
-  type Origin, type Write } from "../../src/state-machine/command.ts";
+  type Origin,
+  type Write,
+} from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
 import { EntryKind } from "../../src/raft/types.ts";
 import type { MemberStats } from "../stats/stats.ts";

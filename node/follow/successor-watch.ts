@@ -162,9 +162,9 @@ export class SuccessorWatch {
     if (!(await this.#takesWrites(signal))) return null;
     const { record } = this.#context.machine.following;
     if (isSuccessor(other, identity.clusterId, record)) {
- await this.#maybeYieldTo(other);
- return null;
-}
+      await this.#maybeYieldTo(other);
+      return null;
+    }
     // A rival takes writes although this cluster has taken over from it, or although both took over from the same cluster.
     if (!isRival(other, identity.clusterId, record)) return null;
     return await this.#maybeFreezeRival(other.clusterId, signal);

@@ -22,10 +22,7 @@ const ADMITTED: Verdict = { kind: "admitted" };
  * - The write seems to exceed the limit of a prefix.
  * - This cluster seems to follow another one.
  */
-export function admitWrite(
-  context: KvContext,
-  write: Write,
-): Verdict | null {
+export function admitWrite(context: KvContext, write: Write): Verdict | null {
   const bytes = writtenBytes(write);
   const error = bytes > 0 ? context.spaceError(bytes) : null;
   if (error !== null) return { kind: "rejected", error, lacksSpace: true };
@@ -36,10 +33,7 @@ export function admitWrite(
 }
 
 /** Catches up with the cluster, and decides what `admitWrite` has left open. `write` must not borrow received bytes. */
-export async function admitAfterCatchUp(
-  context: KvContext,
-  write: Write,
-): Promise<Verdict> {
+export async function admitAfterCatchUp(context: KvContext, write: Write): Promise<Verdict> {
   await linearize(context);
   const exceedsLimit = await context.prefixLimits.rejects(write);
   if (exceedsLimit) return { kind: "rejected", error: API_ERRORS.noSpace, lacksSpace: true };

@@ -175,7 +175,6 @@ function decodeAsLogged(message: Uint8Array): TxnRequest {
   return mergeTxnRequest(openReader(message, 0, message.length, depthInEntry), txnRequest());
 }
 
-
 function decodeWrite(kind: Write["kind"], message: Uint8Array): Write {
   if (kind === "put") return { kind, value: decodePutRequest(message) };
   if (kind === "txn") return { kind, value: decodeTxnRequest(message) };

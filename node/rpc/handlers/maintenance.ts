@@ -12,10 +12,8 @@ import {
   encodeMoveLeaderResponse,
   encodeStatusResponse,
 } from "../../../src/api/gen/maintenance.ts";
-import { QuorateError } from "../../../src/base/errors.ts";
 import { copyBytes } from "../../../src/base/bytes.ts";
 import type { ServerCall, UnaryCall } from "../../../src/grpc/service.ts";
-import { isFreeze } from "../../../src/state-machine/alarms.ts";
 import { CommandField } from "../../../src/state-machine/command.ts";
 import type { Reply } from "../../../src/state-machine/reply.ts";
 import { NO_MEMBER, type MemberId } from "../../../src/raft/types.ts";
@@ -79,7 +77,7 @@ function storageVersionOf({ machine, storeFormat }: MaintenanceContext): string 
 
 /** Lists, raises, or clears alarms. All three go through the log. */
 export const alarm: Unary = (context, call, message, principal) => {
-  const { action, alarm: type, memberId } = decodeAlarmRequest(message);
+  const { action, alarm: type } = decodeAlarmRequest(message);
   // The store keeps the type in one byte. A larger type would overwrite another alarm in the store, but not in memory.
   if (action === AlarmAction.activate && (type & 0xff) !== type) {
     fail(call, { code: "invalidArgument", text: `quorate: ${type} is not the type of an alarm` });

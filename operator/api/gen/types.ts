@@ -799,8 +799,8 @@ export interface QuorateClusterSpec {
    */
   readonly replicas?: number;
   /**
-   * Version of Quorate that the members run, such as "0.3.0", or the image tag of one build, such as
-   * "0.3.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that
+   * Version of Quorate that the members run, such as "0.6.0", or the image tag of one build, such as
+   * "0.6.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that
    * created the cluster.
    */
   readonly version?: string;
@@ -1407,8 +1407,8 @@ export interface DefaultedClusterSpec {
    */
   readonly replicas: number;
   /**
-   * Version of Quorate that the members run, such as "0.3.0", or the image tag of one build, such as
-   * "0.3.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that
+   * Version of Quorate that the members run, such as "0.6.0", or the image tag of one build, such as
+   * "0.6.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that
    * created the cluster.
    */
   readonly version?: string;
@@ -1553,7 +1553,7 @@ export interface MemberStatus {
   readonly outvoted?: boolean | undefined;
   /** Version of Quorate that the member runs. */
   readonly version?: string | undefined;
-  /** Git commit of the member's build. Members of version 0.1.0 do not report a commit. */
+  /** Git commit of the member's build. */
   readonly commit?: string | undefined;
   /** The node that the member runs on. */
   readonly node?: string | undefined;
@@ -2519,7 +2519,7 @@ export interface MoveVolumesAction {
  * spec.version to that version.
  */
 export interface DowngradeAction {
-  /** The version of Quorate to downgrade to, such as "0.2.0". Must belong to the previous minor version. */
+  /** The version of Quorate to downgrade to, such as "0.5.0". Must belong to the previous minor version. */
   readonly version: string;
 }
 

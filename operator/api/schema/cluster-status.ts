@@ -102,10 +102,7 @@ const member: ObjectNode = object("MemberStatus", "A pod and its member.", {
     "True if the member's data differs from that of the majority, so that the operator has fenced it.",
   ),
   version: string("Version of Quorate that the member runs.", WORD),
-  commit: string(
-    "Git commit of the member's build.",
-    WORD,
-  ),
+  commit: string("Git commit of the member's build.", WORD),
   node: string("The node that the member runs on.", WORD),
   zone: string("The zone of the member's node.", WORD),
   pvcUID: string("UID of the member's PersistentVolumeClaim.", WORD),

@@ -481,10 +481,6 @@ export interface MemberVitals {
   traffic: TrafficVitals | null;
   /** A name in src/api/impairments.ts while the member is impaired, else empty. */
   impairment: string;
-  /**
-   * Missing from earlier releases, which also record none of the events "following", "secondWriter", "backlog",
-   * "invalidTlsFiles", and "damageFound".
-   */
   limits: LimitVitals | null;
   /** The cluster follows another one, or asks whether the one at --follow-endpoints takes writes. */
   hasOtherCluster: boolean;
@@ -492,20 +488,20 @@ export interface MemberVitals {
   mostConnections: ClientShare | null;
   /** The connection with the most watchers, if it has very many and they repeat each other. */
   repeatedWatchers: ClientShare | null;
-  /** A name in src/api/member-states.ts. Empty in releases before 0.3.0. */
+  /** A name in src/api/member-states.ts. */
   state: string;
-  /** The release of Quorate. Empty before 0.4.0, which also lacks the next two fields and the event "failingClient". */
+  /** The release of Quorate. */
   release: string;
   /** How many other members --initial-cluster names, if the member has always been alone. */
   ignoredPeers: number;
   /** Automatic compaction is off. */
   keepsAllHistory: boolean;
   setAside: readonly SetAside[];
-  /** Whether `set_aside` is filled in: since 0.5.0, only for root, not with `vitals_only`, and once the disk has answered. */
+  /** Whether `set_aside` is filled in: only for root, not with `vitals_only`, and once the disk has answered. */
   knowsSetAside: boolean;
   /** The member applies entries more slowly than they are committed. */
   isFallingBehind: boolean;
-  /** The number of leases without keys. 0 before 0.5.0. */
+  /** The number of leases without keys. */
   emptyLeases: number;
 }
 
@@ -1072,9 +1068,9 @@ export interface DiskVitals {
   totalBytes: number;
   /** Writes are rejected for lack of disk space. */
   isFull: boolean;
-  /** What counts toward the quota; 0 from earlier releases, where the size of the files does. */
+  /** What counts toward the quota. */
   quotaUsedBytes: number;
-  /** The median of the last small writes of the WAL within ten minutes, and how many those are; 0 from earlier releases. */
+  /** The median of the last small writes of the WAL within ten minutes, and how many those are. */
   writeMedianMicros: number;
   medianWrites: number;
 }

@@ -964,7 +964,7 @@ export function decodeLeaseNews(buffer: Uint8Array, start = 0, end: number = buf
 }
 
 export interface ConnectionNews {
-  /** 0 for a client of an older member, which does not tell who it is. */
+  /** 0 if the client is unknown. */
   member: bigint;
   address: string;
   closedAgeMs: number;

@@ -103,7 +103,7 @@ export interface LogOpen {
   keepOnly: boolean;
   /** New entries may wait for others for so long, which costs the member less; 0 for the default of 10 ms. At most a second. */
   maxDelayMs: number;
-  /** Since 0.5.0. The reader is busy with a snapshot. For exactly this long, the log keeps its entries while the disk has room. */
+  /** The reader is busy with a snapshot. For exactly this long, the log keeps its entries while the disk has room. */
   copyMs: number;
 }
 
@@ -368,7 +368,7 @@ export interface LogBegin {
   version: string;
   /** The last entry that the member has applied. */
   appliedIndex: number;
-  /** Whether the cluster started without data, rather than from a restore, a recovery, or etcd's files. False before 0.5.0. */
+  /** Whether the cluster started without data, rather than from a restore, a recovery, or etcd's files. */
   beganEmpty: boolean;
   /** When this member started that empty cluster. 0 if the member has joined later, or has received a snapshot since. */
   emptyAtUnixMs: number;
@@ -689,7 +689,7 @@ export interface LogPong {
   index: number;
   /** The revision of the store after that entry. */
   revision: number;
-  /** When the ping arrived, by the member's clock; 0 from an older release. */
+  /** When the ping arrived, by the member's clock. */
   unixMs: number;
 }
 

@@ -719,7 +719,7 @@ export interface HashKVResponse {
   hash: number;
   compactRevision: number;
   hashRevision: number;
-  /** Only Quorate sets these, from 0.5.0 on. Whether this member's hash counts in a vote: see src/base/witnesses.ts. */
+  /** Only Quorate sets these. Whether this member's hash counts in a vote: see src/base/witnesses.ts. */
   witness: boolean;
   /** Never 0. It stays the same until the member's store is replaced, as by a snapshot from a peer. */
   copyId: bigint;

@@ -89,9 +89,7 @@ export function decodeFollowCatchUpResponse(buffer: Uint8Array, start = 0, end: 
 export interface PeerMessages {
   handshake: Handshake | null;
   messages: readonly RaftMessage[];
-  /** Older builds ignore it. */
   leaseNews: LeaseNews | null;
-  /** Older builds ignore it. */
   health: HealthReport | null;
 }
 
@@ -186,11 +184,11 @@ export interface HealthReport {
   heldMs: number;
   /** The leader that the sender knows; 0 if none. */
   leader: bigint;
-  /** A name in src/api/member-states.ts. A release that reports it also serves Forward. */
+  /** A name in src/api/member-states.ts. */
   state: string;
-  /** Since 0.4.0: the sender understands `ForwardHead.token_facts`. */
+  /** Always true. 0.5.0 would forward tokens without it. */
   takesTokenFacts: boolean;
-  /** Since 0.5.0: for how long the oldest committed entry has waited to be applied. */
+  /** For how long the oldest committed entry has waited to be applied. */
   applyLagMs: number;
 }
 
@@ -318,20 +316,20 @@ export interface Handshake {
   /** The range of protocol versions that the sender supports, both inclusive. */
   protocolMin: number;
   protocolMax: number;
-  /** The sender's Quorate version, for log output. */
+  /** The sender's Quorate version. A member rejects a release that it does not support. */
   version: string;
   /** In a reply: why the stream is rejected; empty if it is accepted. */
   refusal: string;
   /** The sender's own peer URLs. They may have changed while the receiver was down. */
   peerUrls: readonly string[];
-  /** The etcd version that the sender implements. Empty from older builds, which implement 3.6. */
+  /** The etcd version that the sender implements. */
   etcdVersion: string;
-  /** On a Stream, since protocol 3: what the sender's disk holds, and what the sender has seen of the receiver, if anything. */
+  /** On a Stream: what the sender's disk holds, and what the sender has seen of the receiver, if anything. */
   standing: Standing | null;
   sighting: Sighting | null;
   /** The run of `sighting` is connected to the sender now. */
   running: boolean;
-  /** Since protocol 5, from a leader to a suspended member. */
+  /** From a leader to a suspended member. */
   reinstatement: Reinstatement | null;
 }
 
@@ -489,7 +487,7 @@ export interface Standing {
   appliedIndex: number;
   /** The sender takes part in Raft. Until then the receiver does not record its run. */
   admitted: boolean;
-  /** The following fields exist since protocol 5. The history has the last leaderships that wrote the sender's log, oldest first. */
+  /** The history has the last leaderships that wrote the sender's log, oldest first. */
   history: readonly Leadership[];
   commit: number;
   voters: readonly bigint[];
@@ -1124,7 +1122,7 @@ export interface RaftAppend {
   previousTerm: number;
   entries: readonly LogEntry[];
   commit: number;
-  /** The receiver replies only if it rejects the entries. An older build ignores the field and always replies, which does no harm. */
+  /** The receiver replies only if it rejects the entries. */
   quiet: boolean;
 }
 
@@ -1913,7 +1911,7 @@ export interface SnapshotHeader {
   resumes: boolean;
   /** The sender has chosen store format 2 by itself, so no rollback is expected. The stream is the same for both formats. */
   isFormatSettled: boolean;
-  /** Since 0.5.0. The sender leaves out the digest if the receiver replies with `skips_digest`. */
+  /** Always true. 0.5.0 would expect a digest of the whole stream without it. */
   maySkipDigest: boolean;
 }
 
@@ -2027,19 +2025,14 @@ export interface SnapshotChunk {
   /** CRC-32 of `data`. */
   checksum: number;
   last: boolean;
-  /** SHA-256 of the whole stream; only in the last chunk. */
-  digest: Uint8Array;
 }
 
 export function snapshotChunk(init: Partial<SnapshotChunk> | null = null): SnapshotChunk {
-  const m: SnapshotChunk = { header: null, offset: 0, data: EMPTY, checksum: 0, last: false, digest: EMPTY };
+  const m: SnapshotChunk = { header: null, offset: 0, data: EMPTY, checksum: 0, last: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendSnapshotChunk(w: Writer, m: SnapshotChunk): void {
-  if (m.digest.length > 0) {
-    w.bytes(50, m.digest);
-  }
   if (m.last) {
     w.bool(40, m.last);
   }
@@ -2065,7 +2058,7 @@ export function encodeSnapshotChunk(m: SnapshotChunk): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_SnapshotChunk: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6]);
+const KNOWN_SnapshotChunk: ReadonlySet<number> = new Set([1, 2, 3, 4, 5]);
 
 export function mergeSnapshotChunk(r: Reader, m: SnapshotChunk): SnapshotChunk {
   while (r.at < r.end) {
@@ -2093,10 +2086,6 @@ export function mergeSnapshotChunk(r: Reader, m: SnapshotChunk): SnapshotChunk {
         m.last = r.bool();
         break;
       }
-      case 50: {
-        m.digest = r.bytes();
-        break;
-      }
       default:
         r.skip(tag, KNOWN_SnapshotChunk);
     }
@@ -2114,9 +2103,9 @@ export interface SnapshotReply {
   complete: boolean;
   /** Why the snapshot is rejected; empty if it is accepted. */
   refusal: string;
-  /** The receiver keeps what it has if the stream breaks, and understands `resumes`. Older builds do not. */
+  /** True on `Snapshot`. 0.5.0 would not resume a broken stream without it. */
   resumable: boolean;
-  /** The receiver relies on the offsets and checksums of the chunks, and on those of the records and of the whole store. */
+  /** Always true. 0.5.0 would compute a digest of the whole stream without it. */
   skipsDigest: boolean;
 }
 
@@ -2188,9 +2177,9 @@ export function decodeSnapshotReply(buffer: Uint8Array, start = 0, end: number =
 
 export interface LeaseRenewRequest {
   ids: readonly bigint[];
-  /** The sender tells in its LeaseNews whose renewals these are. Older builds do not. */
+  /** Always true. 0.5.0 would not wait for the LeaseNews that names the clients without it. */
   tellsHolders: boolean;
-  /** Since 0.4.0. Unless it is empty, the leader checks this user's permission, which the sender may know from older entries. */
+  /** Unless it is empty, the leader checks this user's permission, which the sender may know from older entries. */
   checkedUser: string;
 }
 
@@ -2309,7 +2298,7 @@ export function decodeLeaseRenewResponse(buffer: Uint8Array, start = 0, end: num
 }
 
 export interface DescribeRequest {
-  /** Tests whether large packets arrive. Since 0.4.0, the response repeats it. */
+  /** Tests whether large packets arrive. The response repeats it. */
   padding: Uint8Array;
 }
 
@@ -2729,8 +2718,6 @@ export interface ForwardHead {
   path: string;
   /** The client's address, and the headers that the services read. A missing header is empty. */
   address: string;
-  /** Only for a receiver of 0.3.0. Later releases get `token_facts` instead. */
-  token: string;
   userAgent: string;
   requiresLeader: boolean;
   /** The name in the client's certificate, for reports. Only `login` authenticates. */
@@ -2741,14 +2728,14 @@ export interface ForwardHead {
   /** The receiver holds the call until it has applied this entry, so that the client gets no older state than from the sender. */
   appliedIndex: number;
   tokenFacts: TokenFacts | null;
-  /** Unless this is 0, the receiver declines to send a larger reply. Only for reads. 0.3.0 ignores it. */
+  /** Unless this is 0, the receiver declines to send a larger reply. Only for reads. */
   replyBytesMax: number;
-  /** Since 0.4.0: the sender does not use the same connection for unary calls and for watches. */
+  /** Always true. 0.5.0 would apply no flow control without it. */
   hasLanes: boolean;
 }
 
 export function forwardHead(init: Partial<ForwardHead> | null = null): ForwardHead {
-  const m: ForwardHead = { handshake: null, path: "", address: "", token: "", userAgent: "", requiresLeader: false, certificateName: "", login: null, position: null, appliedIndex: 0, tokenFacts: null, replyBytesMax: 0, hasLanes: false };
+  const m: ForwardHead = { handshake: null, path: "", address: "", userAgent: "", requiresLeader: false, certificateName: "", login: null, position: null, appliedIndex: 0, tokenFacts: null, replyBytesMax: 0, hasLanes: false };
   return init === null ? m : Object.assign(m, init);
 }
 
@@ -2786,9 +2773,6 @@ export function appendForwardHead(w: Writer, m: ForwardHead): void {
   if (m.userAgent !== "") {
     w.string(42, m.userAgent);
   }
-  if (m.token !== "") {
-    w.string(34, m.token);
-  }
   if (m.address !== "") {
     w.string(26, m.address);
   }
@@ -2808,7 +2792,7 @@ export function encodeForwardHead(m: ForwardHead): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_ForwardHead: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13]);
+const KNOWN_ForwardHead: ReadonlySet<number> = new Set([1, 2, 3, 5, 6, 7, 8, 9, 10, 11, 12, 13]);
 
 export function mergeForwardHead(r: Reader, m: ForwardHead): ForwardHead {
   while (r.at < r.end) {
@@ -2826,10 +2810,6 @@ export function mergeForwardHead(r: Reader, m: ForwardHead): ForwardHead {
       }
       case 26: {
         m.address = r.string();
-        break;
-      }
-      case 34: {
-        m.token = r.string();
         break;
       }
       case 42: {
@@ -3209,7 +3189,7 @@ export interface ForwardResponse {
   /** The last response has the status of the call, unless it has a reply or a position. */
   end: ForwardEnd | null;
   position: StreamPosition | null;
-  /** The following fields exist since 0.4.0. This is the last entry that the sender has applied. */
+  /** The last entry that the sender has applied. */
   appliedIndex: number;
   /** Precedes a new watcher or the first renewal, with the `applied_index` and the `login` of the position from then on. */
   authorized: StreamPosition | null;
@@ -3387,7 +3367,7 @@ export interface CondemnRequest {
   reason: string;
   /** The members whose data differ. The receiver must not take a snapshot from them. */
   condemned: readonly bigint[];
-  /** Since 0.5.0: the majority consists of witnesses. Earlier releases also count the members that have copied each other. */
+  /** Always true: the majority consists of witnesses. 0.5.0 would not rebuild its data without it. */
   byWitnesses: boolean;
   /** Since 0.6.0: from the receiver's HashKVResponse. The receiver ignores a report about a store that it no longer has. */
   copyId: bigint;

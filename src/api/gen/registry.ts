@@ -1186,7 +1186,6 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"data","property":"data","number":3,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"checksum","property":"checksum","number":4,"type":"uint32","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"last","property":"last","number":5,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
-    {"name":"digest","property":"digest","number":6,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   SnapshotReply: defineMessage("quorate.SnapshotReply", snapshotReply, encodeSnapshotReply, decodeSnapshotReply, [
     {"name":"offset","property":"offset","number":1,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
@@ -1241,7 +1240,6 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"handshake","property":"handshake","number":1,"type":"message","typeName":"Handshake","repeated":false,"id":false,"oneof":null},
     {"name":"path","property":"path","number":2,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"address","property":"address","number":3,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
-    {"name":"token","property":"token","number":4,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"user_agent","property":"userAgent","number":5,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"requires_leader","property":"requiresLeader","number":6,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"certificate_name","property":"certificateName","number":7,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},

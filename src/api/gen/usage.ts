@@ -126,9 +126,9 @@ export interface UsageResponse {
    * or if that is not known.
    */
   fullInMs: number;
-  /** What counts toward the quota; 0 from earlier releases, where `db_bytes` does. */
+  /** What counts toward the quota. */
   quotaUsedBytes: number;
-  /** The time in which the growth behind `full_in_ms` was measured; 0 from earlier releases. */
+  /** The time in which the growth behind `full_in_ms` was measured. */
   growthMs: number;
   /** Those whose keys the user may all read. */
   limits: readonly PrefixLimitState[];

@@ -109,10 +109,7 @@ function isLasting(series: readonly Failure[]): boolean {
   return sum(series, ({ count }) => count) >= FAILING.calls && untilMs - fromMs >= FAILING.forMs;
 }
 
-function faultOf(
-  series: readonly Failure[],
-  severity: "warning" | null,
-): Fault {
+function faultOf(series: readonly Failure[], severity: "warning" | null): Fault {
   const latest = assertDefined(series.at(-1), "a series is not empty");
   const { fromMs, untilMs, isOngoing } = coveringPeriod(series);
   const count = sum(series, (event) => event.count);

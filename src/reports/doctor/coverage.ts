@@ -12,8 +12,7 @@ import { counted, list } from "./words.ts";
 /** The reasons why a subject cannot be checked. `names` lists the members to which the reason applies. */
 const REASONS = {
   silent: (names: string) => `${names} did not answer`,
-  noEvents: (names: string) =>
-    `the events of ${names} could not be read, as with etcd`,
+  noEvents: (names: string) => `the events of ${names} could not be read, as with etcd`,
   noMetrics: (names: string) => `the metrics of ${names} could not be read`,
   fewWrites: (names: string) => `${names} wrote too little lately`,
   fewTrips: (names: string) => `too few round trips of ${names} were measured`,
@@ -94,8 +93,7 @@ const SUBJECTS: readonly Subject[] = [
     name: "replication between clusters",
     kinds: ["following", "secondWriter", "frozen"],
     obstacle: needsEvents,
-    applies: (members) =>
-      members.some(({ vitals }) => vitals?.hasOtherCluster === true),
+    applies: (members) => members.some(({ vitals }) => vitals?.hasOtherCluster === true),
   },
 ];
 

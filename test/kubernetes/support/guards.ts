@@ -61,14 +61,14 @@ export const GUARDS: Readonly<Record<string, Test>> = {
   // There is no CSI driver: the test writes the status of the VolumeSnapshots.
   "SnapshotExists, SourceReplaced": ["wrong-data", "accepts no VolumeSnapshot"],
   "SpecRefused: a downgrade": ["upgrades/versions", "only after a task allows it"],
-  "SpecRefused: a format": ["upgrades/helm", "refuses the way back"],
-  "SpecRefused: a skipped version": ["upgrades/helm", "refuses to skip 0.2.0"],
+  "SpecRefused: a skipped version": ["upgrades/helm", "one that skips a minor version"],
   "SpecRefused: a quota below the data": [
     "limited-storage",
     "keeps its quota if the data outgrows",
   ],
   "SpecRefused: a second fence": ["guards", "neither fence, restart, nor remove"],
   "SpecRefused: volumes that cannot grow": ["storage", "reports volumes that cannot grow"],
+  UnsupportedVersion: ["upgrades/peer-trust", "after an upgrade of the operator"],
   "a copied namespace stays apart": ["people-and-tools", "by a copy in another namespace"],
   "a deleted user stays deleted": ["people-and-tools", "a deleted user no access after a restore"],
   "a drain leaves a quorum": ["disruption", "lets a drain evict one pod"],

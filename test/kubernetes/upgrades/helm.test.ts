@@ -57,8 +57,11 @@ describe("0.5.0, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, () =>
     assert.equal(owners, "kv data-kv-0 data-kv-1 data-kv-2");
   });
 
-  it("refuses a version that is too old, and says what to do", async () => {
+  it("refuses a version that is too old, and one that skips a minor version", async () => {
     await upgrade.assertRefuses("0.4.0", /too old, .* specify 0\.5\.0 or later/, oldImage);
+    await cluster.patch({ version: oldImage.tag });
+    await cluster.ready(STEP_MS_MAX);
+    await upgrade.assertRefuses("0.7.0", /after 0\.5\.0: go to 0\.6 first/, oldImage);
     await cluster.patch({ version: oldImage.tag });
     await cluster.ready(STEP_MS_MAX);
   });

@@ -98,9 +98,7 @@ describe("clusters of 0.4.0", { skip: NO_BUILDS }, () => {
   before(async () => {
     await uninstallOperator();
     await runOperator(fourth.source, fourth.image);
-    all = [
-      await start("e2e-peers-fourth", fourth.image),
-    ];
+    all = [await start("e2e-peers-fourth", fourth.image)];
     for (const each of all) assert.equal(await openPeerPorts(each), 3);
   });
   after(async () => {

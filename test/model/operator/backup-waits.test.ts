@@ -92,7 +92,11 @@ it("two restores of a deleted backup wait for it ten minutes in all, since no re
 it("a cluster of an unsupported release is backed up all the same", () =>
   settled(1, async (sandbox) => {
     await movedByOtherOperator("0.4.0")(sandbox);
-    await sandbox.time.until("it is stalled", MINUTE, () => sandbox.condition("Stalled") === "True");
+    await sandbox.time.until(
+      "it is stalled",
+      MINUTE,
+      () => sandbox.condition("Stalled") === "True",
+    );
     await beginLate(sandbox);
     assert.equal(sandbox.api.store.all(JOB).length, 1);
   }));

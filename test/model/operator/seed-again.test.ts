@@ -54,27 +54,27 @@ async function followsAgain(sandbox: Sandbox): Promise<void> {
 
 describe("a new seed", () => {
   it("sets the data aside, and the printed commands work", async () => {
-      await standby(async (sandbox) => {
-        const { time } = sandbox;
-        await seedAgain(sandbox);
-        assert.equal(lineageOf(sandbox).has(TODAY), false);
-        assert.match(conditionOf(sandbox, "Following"), /UpToDate.*status\.setAside/);
-        const [copy = assert.fail()] = listed(sandbox);
-        assert.deepEqual([copy.cause, copy.member, copy.size], ["Seed", "kv-0", "1Gi"]);
-        runPrinted(sandbox, copy.restoreCommand);
-        await time.until(
-          "it is back",
-          10 * MINUTE,
-          () => listed(sandbox).length === 2 && sandbox.isSettled(3),
-        );
-        assert.deepEqual(lineageOf(sandbox).writes, [1, 2, TODAY]);
-        for (const { deleteCommand } of listed(sandbox)) {
-          runPrinted(sandbox, deleteCommand);
-          await time.run(10_000);
-        }
-        assert.deepEqual([listed(sandbox), keptWrites(sandbox)], [[], []]);
-      });
+    await standby(async (sandbox) => {
+      const { time } = sandbox;
+      await seedAgain(sandbox);
+      assert.equal(lineageOf(sandbox).has(TODAY), false);
+      assert.match(conditionOf(sandbox, "Following"), /UpToDate.*status\.setAside/);
+      const [copy = assert.fail()] = listed(sandbox);
+      assert.deepEqual([copy.cause, copy.member, copy.size], ["Seed", "kv-0", "1Gi"]);
+      runPrinted(sandbox, copy.restoreCommand);
+      await time.until(
+        "it is back",
+        10 * MINUTE,
+        () => listed(sandbox).length === 2 && sandbox.isSettled(3),
+      );
+      assert.deepEqual(lineageOf(sandbox).writes, [1, 2, TODAY]);
+      for (const { deleteCommand } of listed(sandbox)) {
+        runPrinted(sandbox, deleteCommand);
+        await time.run(10_000);
+      }
+      assert.deepEqual([listed(sandbox), keptWrites(sandbox)], [[], []]);
     });
+  });
 
   it("is listed again after the journal was lost", async () => {
     await standby(async (sandbox) => {

@@ -1,10 +1,10 @@
 /** The data that restores have set aside on modeled volumes, and a user who runs the commands of `status.setAside`. */
 import assert from "node:assert/strict";
-import { PERSISTENT_VOLUME_CLAIM, QUORATE_CLUSTER } from "../../../operator/kube/resources.ts";
+import { PERSISTENT_VOLUME_CLAIM } from "../../../operator/kube/resources.ts";
 import type { Case } from "./remedy-cases.ts";
 import type { Disk } from "./consensus.ts";
 import { type Problem, at, shelve } from "./problems.ts";
-import { CLUSTER, type Sandbox } from "./sandbox.ts";
+import type { Sandbox } from "./sandbox.ts";
 import { MINUTE, conditionOf, lineageOf } from "./settled.ts";
 
 export const STANDBY = { follow: { etcd: { endpoints: ["http://10.1.0.1:2379"] } } };
@@ -18,19 +18,18 @@ export function firstDisk({ api, world }: Sandbox): Disk {
 
 /** Runs a `restoreCommand` or a `deleteCommand`. */
 export function runPrinted(sandbox: Sandbox, command: string): void {
-    const [, restored] =
-      /^kubectl quorate restore kv -n data --set-aside (\S+) --acknowledge-data-loss$/.exec(
-        command,
-      ) ?? [];
-    const [, deleted] =
-      /^kubectl exec kv-0 -n data -c quorate -- rm -rf \S+\/data\.before-(\S+)$/.exec(command) ??
-      [];
-    if (restored !== undefined)
-      sandbox.task(`back-${restored}`, {
-        restore: { from: { setAside: restored }, acknowledgeDataLoss: true },
-      });
-    else if (deleted !== undefined) firstDisk(sandbox).setAside?.delete(deleted);
-    else assert.fail(`cannot run ${command}`);
+  const [, restored] =
+    /^kubectl quorate restore kv -n data --set-aside (\S+) --acknowledge-data-loss$/.exec(
+      command,
+    ) ?? [];
+  const [, deleted] =
+    /^kubectl exec kv-0 -n data -c quorate -- rm -rf \S+\/data\.before-(\S+)$/.exec(command) ?? [];
+  if (restored !== undefined)
+    sandbox.task(`back-${restored}`, {
+      restore: { from: { setAside: restored }, acknowledgeDataLoss: true },
+    });
+  else if (deleted !== undefined) firstDisk(sandbox).setAside?.delete(deleted);
+  else assert.fail(`cannot run ${command}`);
 }
 
 /** Restores the source without its newest write, and waits until the standby has been seeded again. */

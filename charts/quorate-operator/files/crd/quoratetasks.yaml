@@ -146,7 +146,7 @@ spec:
                     version:
                       type: string
                       maxLength: 64
-                      description: The version of Quorate to downgrade to, such as "0.2.0". Must belong to the previous minor version.
+                      description: The version of Quorate to downgrade to, such as "0.5.0". Must belong to the previous minor version.
                       x-kubernetes-validations:
                         - rule: self.matches('^(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)(-[0-9A-Za-z-]+(\\.[0-9A-Za-z-]+)*)?$')
                           message: must be major.minor.patch without a leading v, such as "1.4.2" or "1.4.2-1a2b3c4d"

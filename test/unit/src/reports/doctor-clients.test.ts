@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { judge } from "../../../../src/reports/doctor/judge.ts";
 import type { ShownEvent } from "../../../../src/reports/events-report.ts";
-import { cut, event, evidence, found, healthy, NAMES, vitalsOf } from "./doctor-evidence.ts";
+import { cut, event, evidence, found } from "./doctor-evidence.ts";
 
 describe("a client that keeps failing", () => {
   const failed = (member: string, second: number, cause: string, seconds: number, more = {}) =>
