@@ -1,7 +1,7 @@
 /** Uses HashKV to compare this cluster's history with that of the source, the cluster that it follows. */
 import { encodeCompactionRequest } from "../../src/api/gen/kv.ts";
+import { NEWEST_REVISION, revisionToHash } from "../../src/base/hash-revision.ts";
 import type { Client } from "../../src/client/client.ts";
-import { NEWEST_REVISION } from "../../src/mvcc/hash.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { proposeInternal } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
@@ -33,10 +33,8 @@ export async function compareHashes(
   signal: AbortSignal,
 ): Promise<Comparison> {
   const { revision } = context.machine.store;
-  // HashKV at exactly the revision of a compaction returns the hash that the member remembered from before that compaction. So in
-  // that case, ask for the newest revision, whose hash is always computed from the current records.
-  const askedRevision =
-    revision === context.machine.store.compactRevision ? NEWEST_REVISION : revision;
+  const isIdleSinceCompaction = revision === context.machine.store.compactRevision;
+  const askedRevision = revisionToHash(revision, isIdleSinceCompaction);
   const options = { revision: askedRevision, signal, timeoutMs: HASH_MS_MAX };
   const theirs = await client.maintenance.hashKv(options);
   // Hashes can be compared only if both clusters are compacted at the same revision.

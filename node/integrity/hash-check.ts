@@ -8,13 +8,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import type { HashKVResponse } from "../../src/api/gen/maintenance.ts";
 import { QuorateError } from "../../src/base/errors.ts";
+import { NEWEST_REVISION, revisionToHash } from "../../src/base/hash-revision.ts";
 import {
   compareHashes,
   isMajority,
   type Testimony,
   type Verdict,
 } from "../../src/base/witnesses.ts";
-import { type HistoryHash, NEWEST_REVISION } from "../../src/mvcc/hash.ts";
+import type { HistoryHash } from "../../src/mvcc/hash.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { linearize } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
@@ -256,12 +257,12 @@ export class HashCheck {
       await sleep(CATCH_UP_PAUSE_MS, null, { signal: this.#stop.signal });
       return await this.#askPeer(id, at, deadlineMs, attempts - 1);
     }
-    // Asked for the revision of a compaction, a member answers with the hash that it remembers from before it, as etcd does. A
-    // quiet cluster stays at that revision, so a request for the newest one gets the hash of the present data.
+    // Only the answer shows whether the peer is idle. It is asked again only if it has answered with a remembered hash.
     const isRemembered =
       at.compactRevision === at.revision && response.compactRevision < at.revision;
-    const isQuiet = response.header?.revision === at.revision;
-    return isRemembered && isQuiet ? await peers.hashKv(id, NEWEST_REVISION, deadlineMs) : response;
+    const revision = revisionToHash(at.revision, response.header?.revision === at.revision);
+    if (!isRemembered || revision === at.revision) return response;
+    return await peers.hashKv(id, revision, deadlineMs);
   }
 
   /** Returns this member's hash, and the peers' hashes that cover the same revisions. */

@@ -61,9 +61,6 @@ export interface RaisedAlarm {
   readonly alarm: "NOSPACE" | "CORRUPT";
 }
 
-/** Asks `hashKv` for the hash of the present data. */
-export const NEWEST_REVISION = 0;
-
 export interface HistoryHash {
   readonly hash: number;
   /** Two hashes are comparable if `compactRevision` and `revision` are equal. */

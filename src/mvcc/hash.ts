@@ -21,9 +21,6 @@ import { keyOf } from "./record.ts";
 import { readRevisionKey, REVISION_KEY_BYTES, type Revision, toRevisionKey } from "./revision.ts";
 import { type Leaf, OPEN_END } from "./tree-node.ts";
 
-/** In a request for a hash, revision 0 stands for the newest revision. */
-export const NEWEST_REVISION = 0;
-
 /** The hashes of two members can be compared only if revision and compact revision are equal. */
 export interface HistoryHash {
   readonly hash: number;

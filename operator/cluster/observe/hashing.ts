@@ -5,7 +5,8 @@
  * This is kept in memory only. An operator that restarts asks again.
  */
 import { backoffMs } from "../../../src/base/backoff.ts";
-import { type Admin, type HistoryHash, NEWEST_REVISION } from "../../members/port.ts";
+import { revisionToHash } from "../../../src/base/hash-revision.ts";
+import type { Admin, HistoryHash } from "../../members/port.ts";
 import type { HashOrder, HashTrouble, Hashes } from "../model/findings.ts";
 import { type ObservedState, known, unknown } from "../model/observed-state.ts";
 
@@ -56,13 +57,10 @@ async function attempt(admin: Admin, order: HashOrder, attempts: Attempts): Prom
   else attempts.hashes = result;
 }
 
-/**
- * Asked for the revision of a compaction, a member answers with a hash that it remembers from before it, as etcd does. That is
- * not of its present data, and a new member has none. An idle cluster stays at such a revision, so none is named there.
- */
+/** If a write comes between the hashes of an idle cluster, asks again at a revision that all members have. */
 async function askHashes(admin: Admin, order: HashOrder): Promise<Hashes | Failure> {
   const { members, isIdle } = order;
-  const result = await askAt(admin, members, isIdle ? NEWEST_REVISION : order.revision);
+  const result = await askAt(admin, members, revisionToHash(order.revision, isIdle));
   if ("why" in result) return result;
   const revisions = new Set(result.values().map(({ revision }) => revision));
   return revisions.size > 1 ? await askAt(admin, members, Math.min(...revisions)) : result;

@@ -6,9 +6,10 @@
 import { randomBytes } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { NEWEST_REVISION } from "../../base/hash-revision.ts";
 import { ClientError } from "../../client/client.ts";
 import { type Time, sleep } from "../../process/time.ts";
-import { NEWEST_REVISION, hashOf } from "../transfer/comparison.ts";
+import { hashOf } from "../transfer/comparison.ts";
 import { keepRevisionFlags, runQuorate } from "../transfer/quorate.ts";
 import { type ArchiveProveResult, TransferError } from "../transfer/result.ts";
 import {

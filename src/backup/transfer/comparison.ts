@@ -3,6 +3,7 @@
  * differs. The comparison never fails: a member that gives no hash in time, for whatever reason, has no vote.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { revisionToHash } from "../../base/hash-revision.ts";
 import { type Testimony, compareHashes } from "../../base/witnesses.ts";
 import { type Client, ClientError } from "../../client/client.ts";
 
@@ -32,8 +33,6 @@ export interface Vote<Id> {
   readonly isSplit: boolean;
 }
 
-/** In a request for a hash, this stands for the member's newest revision. */
-export const NEWEST_REVISION = 0;
 /** A compaction, or a member that is a little behind, spoils one round. */
 const ROUNDS_MAX = 3;
 const RETRY_MS = 250;
@@ -68,11 +67,9 @@ export async function collectHashes<T extends Voter>(
 ): Promise<readonly MemberHash<T>[]> {
   const timeout = AbortSignal.timeout(Math.ceil(msMax));
   const limited = AbortSignal.any([signal, timeout]);
-  // Asked for the revision of a compaction, a member answers with a hash that it remembers from before it, as etcd does. That is
-  // not of its present data, and a restarted member has none. An idle cluster stays at such a revision, so none is named there.
   const [highest, second] = voters.map((voter) => voter.revision ?? 0).toSorted((a, b) => b - a);
   const isIdle = highest === revisionMin && second === revisionMin;
-  let revision = isIdle ? NEWEST_REVISION : revisionMin;
+  let revision = revisionToHash(revisionMin, isIdle);
   let most: readonly MemberHash<T>[] = [];
   for (let round = 1; round <= ROUNDS_MAX && !timeout.aborted; round++) {
     if (round > 1) await sleep(RETRY_MS);
