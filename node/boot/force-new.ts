@@ -30,7 +30,7 @@ import type { Wal } from "../../src/wal/wal.ts";
 import { replayWholeLog } from "../storage/replay-log.ts";
 import type { Config } from "../config/config.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
-import { whyOutvoted } from "../storage/discard-store.ts";
+import { refuseOutvotedStore } from "../storage/discard-store.ts";
 import { isDiskFull } from "../storage/disk-error.ts";
 import { forcedClusterId } from "../storage/member-ids.ts";
 import { readSeen } from "../admission/runs.ts";
@@ -147,12 +147,7 @@ async function prepare(parts: ForceParts, options: ForceOptions): Promise<ForceR
       "its data is damaged and was about to be rebuilt from its peers: use another member for the new cluster, or restore a snapshot",
     );
   }
-  if (whyOutvoted(dataDir.storePath()) !== null) {
-    throw new QuorateError(
-      "storage",
-      `its data differs from that of the majority: use another member for the new cluster, or restore a snapshot. To continue with this data anyway, delete ${join(dataDir.storePath(), "DOUBT")}`,
-    );
-  }
+  refuseOutvotedStore(dataDir.storePath());
   if (!dataDir.hasLog) throw new QuorateError("storage", `${dataDir.wal} holds no log`);
   const copyLabel = options.nonce ?? oldIdentity.clusterId.toString(16);
   onStage("copying the data directory");

@@ -9,6 +9,7 @@ import { readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { reasonToKeep } from "../../src/base/copies.ts";
+import { QuorateError } from "../../src/base/errors.ts";
 import { replaceFileNow } from "../../src/process/replace-file.ts";
 import { syncDirectoryNow } from "../../src/process/sync-directory.ts";
 
@@ -32,6 +33,15 @@ export function whyOutvoted(path: string): string | null {
   const file = join(path, "DOUBT");
   const text = isThere(file) ? readFileSync(file, "utf8") : "";
   return text.startsWith(OUTVOTED_MARK) ? text.slice(OUTVOTED_MARK.length).trimEnd() : null;
+}
+
+/** Throws "configuration" if the store is outvoted, so that no new cluster begins with its data by mistake. */
+export function refuseOutvotedStore(path: string): void {
+  if (whyOutvoted(path) === null) return;
+  throw new QuorateError(
+    "configuration",
+    `the data in ${path} differs from that of the majority: use another member, or restore a snapshot. To use this data anyway, delete ${join(path, "DOUBT")}`,
+  );
 }
 
 /** Whether the store would be set aside instead of deleted. */

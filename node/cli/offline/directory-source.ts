@@ -7,14 +7,14 @@
  */
 import { createHash } from "node:crypto";
 import { mkdir } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname } from "node:path";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { copyStore } from "../../boot/copy-aside.ts";
 import { openStateMachine, takeLock } from "../../boot/open-member.ts";
 import type { Config } from "../../config/config.ts";
 import { asOwner } from "../../storage/as-owner.ts";
 import { DataDir, type Identity, type StoreFormat } from "../../storage/data-dir.ts";
-import { whyOutvoted } from "../../storage/discard-store.ts";
+import { refuseOutvotedStore } from "../../storage/discard-store.ts";
 import { ReadOnlyLog } from "../../storage/read-only-log.ts";
 import { replayWholeLog } from "../../storage/replay-log.ts";
 import { refuseUnfinishedRestore } from "../../storage/unfinished-restore.ts";
@@ -46,11 +46,7 @@ export class DirectorySource implements MemberSource {
     refuseUnfinishedRestore(dataDir);
     dataDir.checkFormat();
     throwIfIncomplete(dataDir);
-    if (whyOutvoted(dataDir.storePath()) !== null)
-      throw new QuorateError(
-        "configuration",
-        `the data in ${path} differs from that of the majority: use another member. To use this data anyway, delete ${join(dataDir.storePath(), "DOUBT")}`,
-      );
+    refuseOutvotedStore(dataDir.storePath());
     requireSingleMember(config);
     const lock = await asOwner(dataDir, () => takeLock(dataDir));
     try {
