@@ -8,7 +8,7 @@
 import { FollowAction } from "../../src/api/gen/command.ts";
 import { AlarmAction, AlarmType, alarmRequest } from "../../src/api/gen/maintenance.ts";
 import { Maintenance } from "../../src/api/gen/methods.ts";
-import { isFreezeId } from "../../src/api/freeze-alarm.ts";
+import { isFreeze } from "../../src/api/freeze-alarm.ts";
 import type { Client } from "../../src/client/client.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { proposeChange } from "./propose-change.ts";
@@ -62,7 +62,7 @@ export async function findFreeze(
 ): Promise<bigint | null> {
   const { freezeId, thaws: wasGivenUp } = context.machine.following.record;
   const alarms = await client.maintenance.alarms({ signal });
-  const freezes = alarms.map(({ memberId }) => memberId).filter(isFreezeId);
+  const freezes = alarms.filter(isFreeze).map(({ memberId }) => memberId);
   if (wasGivenUp && freezes.includes(freezeId)) await thawSource(client, freezeId, signal);
   // This cluster may have begun a new switch during the calls above, so both its earlier and its current ID count as its own.
   const own = [freezeId, context.machine.following.record.freezeId];

@@ -2,13 +2,13 @@
  * Asks "the other cluster", which is the one at --follow-endpoints, whether it follows this cluster or has taken over from it. A
  * cluster that has taken over is a successor, and `successor-watch.ts` then stops this cluster's writes.
  */
+import { isFreeze } from "../../src/api/freeze-alarm.ts";
 import { type StoredFollow, storedFollow } from "../../src/api/gen/command.ts";
 import type { FollowRoleResponse, FollowStatusResponse } from "../../src/api/gen/follow.ts";
 import { alarmRequest } from "../../src/api/gen/maintenance.ts";
 import { Follow, Maintenance } from "../../src/api/gen/methods.ts";
 import type { Client } from "../../src/client/client.ts";
 import { nullIfUnimplemented } from "../../src/client/error.ts";
-import { isFreeze } from "../../src/state-machine/alarms.ts";
 import type { FollowConfig } from "../config/follow.ts";
 import { connectToOtherCluster } from "./connection.ts";
 import { roleOf } from "./role.ts";

@@ -6,6 +6,7 @@
  *
  * A freeze stays after the switch. If anything cleared it, both clusters would take writes.
  */
+import { type AlarmMember, AlarmType } from "./gen/maintenance.ts";
 
 /** The upper half of a freeze's member id: "frez" in ASCII. The lower half is random, and identifies one switch. */
 const FREEZE_ID_PREFIX = 0x6672657an;
@@ -18,6 +19,10 @@ export function freezeId(random: number): bigint {
 /** Whether the member id of a CORRUPT alarm says that another cluster took over, or is about to. */
 export function isFreezeId(memberId: bigint): boolean {
   return memberId >> 32n === FREEZE_ID_PREFIX;
+}
+
+export function isFreeze({ alarm, memberId }: AlarmMember): boolean {
+  return alarm === AlarmType.corrupt && isFreezeId(memberId);
 }
 
 /**

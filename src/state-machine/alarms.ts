@@ -5,7 +5,7 @@
  */
 import { API_ERRORS, type ApiError } from "../api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../api/follow-errors.ts";
-import { isFreezeId } from "../api/freeze-alarm.ts";
+import { isFreeze, isFreezeId } from "../api/freeze-alarm.ts";
 import type { CommandKind } from "../api/gen/command.ts";
 import { Bucket } from "../backend/buckets.ts";
 import type { BucketWriter } from "../backend/backend.ts";
@@ -155,10 +155,6 @@ export function errorOfAlarms(kind: CommandKind, raised: readonly AlarmMember[])
   }
   // CORRUPT forbids every command that the switch names.
   return isRaised(AlarmType.corrupt) ? API_ERRORS.corrupt : null;
-}
-
-export function isFreeze({ alarm, memberId }: AlarmMember): boolean {
-  return alarm === AlarmType.corrupt && isFreezeId(memberId);
 }
 
 function mapKeyOf(alarm: AlarmMember): string {

@@ -10,6 +10,7 @@
  *   If the switch is given up, the record's flag `thaws` tells the leader to clear the alarm again.
  * - A promotion does not involve the source, so writes that have not arrived here are lost.
  */
+import { isFreeze } from "../api/freeze-alarm.ts";
 import {
   decodeStoredFollow,
   encodeStoredFollow,
@@ -26,7 +27,7 @@ import { FOLLOW_ERRORS } from "../api/follow-errors.ts";
 import { AlarmAction, AlarmType } from "../api/gen/maintenance.ts";
 import type { BucketReader, BucketWriter } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
-import { DATA_COMMANDS, errorOfAlarms, isFreeze } from "./alarms.ts";
+import { DATA_COMMANDS, errorOfAlarms } from "./alarms.ts";
 import type { Alarms } from "./alarms.ts";
 import { isSince37 } from "./versions.ts";
 

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { durationText } from "../../../src/base/time-text.ts";
 import { AlarmType, type Client, CompactedError } from "../../../src/client/client.ts";
 import { nullIfUnimplemented } from "../../../src/client/error.ts";
-import { isFreezeId } from "../../../src/api/freeze-alarm.ts";
+import { isFreeze } from "../../../src/api/freeze-alarm.ts";
 import type { StatusResponse } from "../../../src/api/gen/maintenance.ts";
 import { sizeText } from "../base/size-text.ts";
 import type { Context } from "./context.ts";
@@ -108,8 +108,7 @@ async function checkAlarms(client: Client): Promise<Finding> {
   const alarms = await client.maintenance.alarms();
   const names = alarms.map(({ alarm }) => (alarm === AlarmType.nospace ? "NOSPACE" : "CORRUPT"));
   let problem: string | null = null;
-  // A cluster is frozen through an alarm with a special member ID.
-  if (alarms.some(({ memberId }) => isFreezeId(memberId)))
+  if (alarms.some(isFreeze))
     problem = "that cluster was frozen, because another one has taken over from it";
   else if (names.length > 0) problem = "an alarm is raised: repair that cluster first";
   return { name: "alarms", text: names.length === 0 ? "none" : names.join(", "), problem };

@@ -7,7 +7,7 @@ import {
   DowngradeAction,
 } from "../../../src/api/gen/maintenance.ts";
 import { Maintenance } from "../../../src/api/gen/methods.ts";
-import { isFreezeId } from "../../../src/api/freeze-alarm.ts";
+import { isFreeze } from "../../../src/api/freeze-alarm.ts";
 import { durationText } from "../../../src/base/time-text.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { type Context, command, headerFields } from "./context.ts";
@@ -95,7 +95,7 @@ export const MAINTENANCE_COMMANDS = [
     misuse: "alarm disarm command accepts no arguments",
     async run(ctl) {
       const active = await fetchAlarms(ctl);
-      if (!ctl.flags.unfreeze && active.alarms.some(({ memberId }) => isFreezeId(memberId)))
+      if (!ctl.flags.unfreeze && active.alarms.some(isFreeze))
         throw new CtlError(
           Exit.error,
           "another cluster has taken over from this one, or is about to, so both would accept writes. To give up that cluster and its writes, stop it, and add --unfreeze",

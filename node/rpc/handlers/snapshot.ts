@@ -8,6 +8,7 @@
  * reading must therefore not keep its view. Sending pauses when more than `QUEUED_BYTES_MAX` is queued, and the call fails unless
  * the queue shrinks to half of that limit within `STALL_MS`.
  */
+import { isFreeze } from "../../../src/api/freeze-alarm.ts";
 import {
   AlarmType,
   encodeHashResponse,
@@ -23,7 +24,6 @@ import {
   type UnaryCall,
   type StreamReceiver,
 } from "../../../src/grpc/service.ts";
-import { isFreeze } from "../../../src/state-machine/alarms.ts";
 import { EtcdDatabase } from "../../etcd-database/database.ts";
 import { EtcdExport } from "../../etcd-database/export.ts";
 import { ETCD_BUCKETS, EtcdBucket, MetaKey } from "../../etcd-database/layout.ts";
