@@ -9,6 +9,11 @@ export function programOf(): Program {
   return ETCD_PROGRAMS.find((name) => name === basename(process.argv[1] ?? "")) ?? "quorate";
 }
 
+/** Under the names of etcd's tools, commands keep the behavior that scripts rely on. Under the other names, they are safe. */
+export function actsAsEtcdTool(): boolean {
+  return programOf() === "etcdctl" || programOf() === "etcdutl";
+}
+
 const ETCD_NAMES: readonly (readonly [RegExp, string])[] = [
   [/^quorate ctl\b/, "etcdctl"],
   [/^quorate(?= snapshot save\b)/, "etcdctl"],

@@ -7,12 +7,12 @@ import type { Client, Lock } from "../../../src/client/client.ts";
 import { toRangeRequest } from "../../../src/client/op.ts";
 import { onAborted } from "../../../src/client/time.ts";
 import * as flag from "../../../src/process/flag.ts";
+import { actsAsEtcdTool } from "../../runtime/program.ts";
 import { type Context, command } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { FIELD_FORMATS } from "./globals.ts";
 import { showRange } from "./kv.ts";
 import { runProgram } from "./program.ts";
-import { actsAsEtcdTool } from "./strictness.ts";
 
 /** The TTL of a candidate's lease, as in etcdctl. */
 const ELECT_TTL_SECONDS = 60;

@@ -10,13 +10,13 @@ import { Maintenance } from "../../../src/api/gen/methods.ts";
 import { isFreeze } from "../../../src/api/freeze-alarm.ts";
 import { durationText } from "../../../src/base/time-text.ts";
 import * as flag from "../../../src/process/flag.ts";
+import { actsAsEtcdTool } from "../../runtime/program.ts";
 import { type Context, command, headerFields } from "./context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "./endpoint.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { DEFRAG_FLAGS, defragDirectory } from "./files.ts";
 import { FIELD_FORMATS, MESSAGE_FORMATS } from "./globals.ts";
 import { memberIdOf } from "./member-id.ts";
-import { actsAsEtcdTool } from "./strictness.ts";
 
 const ALARM_NAMES: Readonly<Record<number, string>> = {
   [AlarmType.none]: "NONE",

@@ -1,10 +1,6 @@
-/** Under the names of etcd's tools, commands keep the behavior that scripts rely on. Under the name `quorate`, they are safe. */
-import { programOf } from "../../runtime/program.ts";
+/** Rejects mistakes that etcd's tools let pass, unless the program acts as one of them. */
+import { actsAsEtcdTool } from "../../runtime/program.ts";
 import { badArgs } from "./exit.ts";
-
-export function actsAsEtcdTool(): boolean {
-  return programOf() === "etcdctl" || programOf() === "etcdutl";
-}
 
 /** Rejects more than `max` arguments, which etcd's tools silently ignore. The message shows none of them: they may be secret. */
 export function rejectExtraArguments(name: string, args: readonly string[], max: number): void {

@@ -3,7 +3,7 @@ import { BUMP_REVISION, minRevisionAt } from "../../../src/api/bump-revision.ts"
 import { REVISION_LIMIT } from "../../../src/base/revision-limit.ts";
 import { parseTime, timeText } from "../../../src/base/time-text.ts";
 import type { FlagValues } from "../../../src/process/flag.ts";
-import { programOf } from "../../runtime/program.ts";
+import { actsAsEtcdTool } from "../../runtime/program.ts";
 import { usageError } from "./command.ts";
 import type { RESTORE_FLAGS } from "./restore-flags.ts";
 
@@ -41,7 +41,7 @@ export function raiseOf(
       `${keeping} requires the snapshot to be restored unchanged: remove --${raising}`,
     );
   }
-  if (minimum === null && programOf() !== "quorate") return etcdRaise(bump ?? 0, compacts);
+  if (minimum === null && actsAsEtcdTool()) return etcdRaise(bump ?? 0, compacts);
   if (minimum !== null && /^\d+$/.test(minimum) && Number(minimum) < REVISION_LIMIT)
     return { bump: bump ?? BUMP_REVISION, minRevision: Number(minimum) };
   const minRevision = minRevisionAt(timeOf(minimum ?? "now", memberCount, unixMs));

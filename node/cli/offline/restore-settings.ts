@@ -3,7 +3,7 @@ import type { FlagValues } from "../../../src/process/flag.ts";
 import { type Config, loadConfig, readConfigFile } from "../../config/config.ts";
 import { readSettings } from "../../config/sources.ts";
 import { flagOfVariable } from "../../config/unread-security.ts";
-import { programOf } from "../../runtime/program.ts";
+import { actsAsEtcdTool } from "../../runtime/program.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { usageError } from "./command.ts";
 import { MEMBER_FLAGS, type RESTORE_FLAGS } from "./restore-flags.ts";
@@ -30,7 +30,7 @@ export function readRestoreSettings(
   environment: CommandIo["environment"],
 ): RestoreSettings {
   const file = flags["config-file"];
-  const variables = programOf() === "quorate" ? Object.entries(environment) : [];
+  const variables = actsAsEtcdTool() ? [] : Object.entries(environment);
   const { values } = readSettings({
     args: file === null ? [] : [`--config-file=${file}`],
     environment: Object.fromEntries(
