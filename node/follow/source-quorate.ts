@@ -71,15 +71,6 @@ export class QuorateSource implements Source {
     }
   }
 
-  unreported(): Promise<readonly FollowedCommand[]> {
-    return Promise.resolve([]);
-  }
-
-  /** Returns no commands, because the source's log has all changes. Only a followed etcd has others to copy at a takeover. */
-  remainder(): Promise<readonly FollowedCommand[]> {
-    return Promise.resolve([]);
-  }
-
   async #open(signal: AbortSignal): Promise<LogReader> {
     const { identity, machine } = this.#context;
     const { clusterId, index, term } = machine.following.record;

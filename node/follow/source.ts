@@ -41,12 +41,13 @@ export interface Source {
   /** The highest revision that the source has reported with a position; 0 before the first. */
   readonly revision: number;
   /** Like `remainder`, for the changes that take too long to copy while the source is frozen. Called just before the freeze. */
-  unreported(signal: AbortSignal): Promise<readonly FollowedCommand[]>;
+  unreported?(signal: AbortSignal): Promise<readonly FollowedCommand[]>;
   /**
    * Returns the commands for the changes that `read` has not delivered yet, such as etcd's leases. Called while this cluster
-   * takes over, once the source takes no more writes and everything up to its last position is applied here.
+   * takes over, once the source takes no more writes and everything up to its last position is applied here. Absent if `read`
+   * delivers all changes.
    */
-  remainder(signal: AbortSignal): Promise<readonly FollowedCommand[]>;
+  remainder?(signal: AbortSignal): Promise<readonly FollowedCommand[]>;
 }
 
 /** The source no longer has what this cluster needs next. This cluster must be created again from a newer snapshot. */

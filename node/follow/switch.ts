@@ -64,7 +64,8 @@ export async function switchOver(
   const comparingAtMs = performance.now();
   await assertEqual(connection, lastEqual);
   const comparesWhileFrozen = performance.now() - comparingAtMs <= maxFreezeMs * HASH_SHARE_MAX;
-  await connection.log.add(await connection.source.unreported(AbortSignal.timeout(COMPARE_MS_MAX)));
+  const unreported = await connection.source.unreported?.(AbortSignal.timeout(COMPARE_MS_MAX));
+  await connection.log.add(unreported ?? []);
   await assertUpToDate(connection); // again, because those steps may have taken minutes
   const id = freezeId(randomInt(2 ** 32));
   await proposeChange(context, { action: FollowAction.freeze, freezeId: id });
@@ -101,7 +102,7 @@ async function takeOver(
     connection.awaitSourcePosition(limit),
   ]);
   // Add the changes that the source's stream does not report: the last changes to etcd's leases.
-  await log.add(await source.remainder(limit));
+  await log.add((await source.remainder?.(limit)) ?? []);
   await log.drain();
   const { revision } = context.machine.store;
   if (revision !== source.revision)
