@@ -7,19 +7,16 @@
  */
 import { BUMP_REVISION } from "../../src/api/bump-revision.ts";
 import { FollowSource, FollowState } from "../../src/api/gen/command.ts";
-import { decodeKeyValue, type KeyValue } from "../../src/api/gen/mvcc.ts";
-import { copyBytes, equalBytes, type Key } from "../../src/base/bytes.ts";
+import type { KeyValue } from "../../src/api/gen/mvcc.ts";
+import { equalBytes } from "../../src/base/bytes.ts";
 import { type Client, CompactedError } from "../../src/client/client.ts";
-import { OPEN_END } from "../../src/mvcc/tree-node.ts";
-import { plainQuery, type RangeQuery } from "../../src/mvcc/range.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { connectToOtherCluster } from "./connection.ts";
 import { freezeSource, thawSource } from "./freeze.ts";
+import { sampleInherited, sampleWritten } from "./key-samples.ts";
 import { freezeIdOf, isSuccessor, roleOf } from "./role.ts";
 import { readStanding, type Standing } from "./successor.ts";
 
-/** The number of keys in each sample. */
-const SAMPLE_KEYS = 8;
 /** If etcd's revision has grown by more than this, a restore has raised it. */
 const WRITES_MAX = BUMP_REVISION / 2;
 
@@ -54,23 +51,15 @@ async function hasPredecessorHistory(
 ): Promise<boolean> {
   const { endedRevision } = context.machine.following.record;
   const { revision } = await client.kv.range("\0", { countOnly: true, signal });
-  const written = await sample(context, {
-    minMod: endedRevision + 1,
-    maxMod: revision,
-    sortTarget: "mod",
-    sortOrder: "ascend",
-  });
-  for (const own of written) {
+  if (!(await hasInheritedKeys(context, client, revision, signal))) return false;
+  for (const own of await sampleWritten(context.machine.store, endedRevision, revision)) {
     const { row } = await readThere(client, own.key, own.modRevision, signal);
     if (row !== null && isSameVersion(own, row)) return false;
   }
-  return await hasInheritedKeys(context, client, revision, signal);
+  return true;
 }
 
-/**
- * Whether the other cluster, which is at `revision`, has had the keys that this one has inherited. Compares the newest ones,
- * because a cluster that was restored to an older state lacks those. Also compares the oldest, which outlast a queue's keys.
- */
+/** Whether the other cluster, which is at `revision`, has had the keys that this one has inherited. */
 async function hasInheritedKeys(
   context: Replica,
   client: Client,
@@ -78,15 +67,7 @@ async function hasInheritedKeys(
   signal: AbortSignal,
 ): Promise<boolean> {
   const { endedRevision, source } = context.machine.following.record;
-  const inherited = [
-    ...(await sample(context, { maxMod: endedRevision, sortTarget: "mod" })),
-    ...(await sample(context, { maxCreate: endedRevision, sortTarget: "create" })),
-    ...(await sample(context, {
-      maxCreate: endedRevision,
-      sortTarget: "create",
-      sortOrder: "ascend",
-    })),
-  ];
+  const inherited = await sampleInherited(context.machine.store, endedRevision);
   if (inherited.length === 0) return true;
   // All of these keys existed at this revision, and the unchanged ones had their present version.
   const sharedRevision = Math.max(
@@ -107,14 +88,6 @@ async function hasInheritedKeys(
     hasMatch = true;
   }
   return hasMatch;
-}
-
-/** Returns the first few of this cluster's keys that `query` selects. The default order is descending. */
-async function sample({ machine }: Replica, query: Partial<RangeQuery>): Promise<KeyValue[]> {
-  // The empty key is left out, because it only records that the revision was raised.
-  const all = plainQuery("\0" as Key, OPEN_END, 0, SAMPLE_KEYS);
-  const outcome = await machine.store.range({ ...all, sortOrder: "descend", ...query });
-  return outcome.kind === "rows" ? outcome.rows.map((row) => decodeKeyValue(copyBytes(row))) : [];
 }
 
 /** Reads a key of the other cluster at `revision`. If that revision is compacted, reads the newest one. */

@@ -31,7 +31,7 @@ const ASK_AGAIN_MS = 1_000;
 /** How long a member that starts waits for the other cluster's answer. It must be well below the timeouts of clients. */
 const FIRST_ANSWER_MS_MAX = 2_000;
 const RETRY_MS = 100;
-/** The pause before a cluster that was not the predecessor is examined again. An examination visits all keys here. */
+/** The pause before a cluster that was not the predecessor is examined again. */
 const EXAMINE_AGAIN_MS = 60_000;
 
 /**
