@@ -3,25 +3,24 @@ import assert from "node:assert/strict";
 import { generateKeyPairSync, type KeyPairKeyObjectResult, sign } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
-import { authorityKeyIdentifier, issueCertificate } from "../../src/x509/certificate.ts";
-import { bitString, oid, readAll, readOne, sequence } from "../../src/x509/der.ts";
-import { encodeName } from "../../src/x509/names.ts";
+import { AsnConvert } from "@peculiar/asn1-schema";
+import { AlgorithmIdentifier, Certificate, Extensions } from "@peculiar/asn1-x509";
+import { authorityKeyIdentifier, buildName, issueCertificate } from "../../src/x509/certificate.ts";
 import { encodePem } from "../../src/x509/pem.ts";
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { scratch } from "../support/fixtures/offline.ts";
 import { Pki } from "../support/tls.ts";
 import { run, tool } from "../support/tools.ts";
 
-const ML_DSA_65 = sequence(oid("2.16.840.1.101.3.4.3.18"));
+const ML_DSA_65 = new AlgorithmIdentifier({ algorithm: "2.16.840.1.101.3.4.3.18" });
 const REJECTION = "no suitable signature algorithm";
 const ecdsa = generateKeyPairSync("ec", { namedCurve: "P-256" });
 
 function certify(subject: KeyPairKeyObjectResult, ca: KeyPairKeyObjectResult): string {
-  const nameOf = (commonName: string): Uint8Array => encodeName({ commonName, organizations: [] });
   const fields = {
     serial: subject === ca ? 1n : 2n,
-    subject: nameOf(subject === ca ? "ca" : "member"),
-    issuer: nameOf("ca"),
+    subject: buildName(subject === ca ? "ca" : "member"),
+    issuer: buildName("ca"),
     notBefore: new Date(Date.now() - 3_600_000),
     notAfter: new Date(Date.now() + 3_600_000),
     names: ["127.0.0.1"],
@@ -30,12 +29,16 @@ function certify(subject: KeyPairKeyObjectResult, ca: KeyPairKeyObjectResult): s
   const der = Buffer.from(issueCertificate(fields, subject.publicKey, ecdsa.privateKey));
   if (ca === ecdsa) return encodePem("CERTIFICATE", der);
   // Quorate does not sign with ML-DSA, so the issuer's key, the algorithm, and the signature are replaced.
-  const [oldId, newId] = [ecdsa, ca].map(({ privateKey }) => authorityKeyIdentifier(privateKey));
-  der.set(newId, der.indexOf(oldId));
-  const parts = readAll(readAll(readOne(der).content)[0].content).map(({ whole }) => whole);
-  const body = sequence(...parts.with(2, ML_DSA_65));
-  const signature = bitString(sign(null, body, ca.privateKey));
-  return encodePem("CERTIFICATE", sequence(body, ML_DSA_65, signature));
+  const certificate = AsnConvert.parse(der, Certificate);
+  const body = certificate.tbsCertificate;
+  const issuerId = authorityKeyIdentifier(ca.privateKey);
+  body.extensions = new Extensions(
+    body.extensions?.map((each) => (each.extnID === issuerId.extnID ? issuerId : each)),
+  );
+  body.signature = certificate.signatureAlgorithm = ML_DSA_65;
+  const signature = sign(null, Buffer.from(AsnConvert.serialize(body)), ca.privateKey);
+  certificate.signatureValue = Uint8Array.from(signature).buffer;
+  return encodePem("CERTIFICATE", Buffer.from(AsnConvert.serialize(certificate)));
 }
 
 for (const [what, ca] of Object.entries({

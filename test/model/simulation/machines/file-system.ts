@@ -156,6 +156,10 @@ function build(machine: Machine) {
       fileAt(path, "unlink");
       machine.disk.set(path, null, "unlink");
     },
+    rmdirSync: (path: string): void => {
+      if (sync.readdirSync(path).length > 0) throw new DiskFailure("ENOTEMPTY", "rmdir", path);
+      machine.disk.set(path, null, "rmdir");
+    },
     rmSync: (
       path: string,
       options: { readonly recursive?: boolean; readonly force?: boolean } = {},
