@@ -81,8 +81,8 @@ function timeOf(text: string, memberCount: number, unixMs: number): number {
  * Returns the raise for data at `revision`. If the time alone raises the revision, the default bump must not take it beyond the
  * time, because the next restore would then end lower.
  *
- * `bumpAt` always adds the whole bump instead. A recovery or a promotion continues a cluster whose last raise may have come from a
- * clock that is ahead of this one, and whose lost members may have used revisions beyond this clock's time.
+ * `bumpAt` always adds the whole bump instead. A recovery or a promotion continues a cluster whose last raise may have come from
+ * a clock that is ahead of this one, and whose lost members may have used revisions beyond this clock's time.
  */
 export function raiseFor(requested: RequestedRaise | null, revision: number): Raise | null {
   if (requested?.followsTime !== true) return requested;
