@@ -6,10 +6,7 @@ import { readTree } from "../../support/scan.ts";
 const GATE = "node/storage/discard-store.ts";
 /** How often other files delete a whole directory, and why that is never a store that has served. */
 const OTHERS: Readonly<Record<string, readonly [count: number, what: string]>> = {
-  "node/boot/adopt.ts": [
-    4,
-    "locks, drafts, and the empty database of an etcd that failed to start",
-  ],
+  "node/boot/adopt.ts": [3, "locks and drafts"],
   "node/boot/copy-aside.ts": [2, "an incomplete copy"],
   "node/boot/etcd-data.ts": [1, "the file that keeps etcd from starting"],
   "node/boot/first-start.ts": [1, "a directory without an identity"],
