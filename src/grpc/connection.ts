@@ -12,6 +12,7 @@
  *   sent.
  * - Lost (`#onSocketClosed`): the socket is closed, by the client or by `destroy`.
  */
+import type { Socket } from "node:net";
 import type { PeerCertificate } from "node:tls";
 import { Abuse, AbuseMeter, PingPolicy } from "./abuse.ts";
 import { writeGoaway, writeGreeting, writePing, writeSettingsAck } from "./send/control-frames.ts";
@@ -29,7 +30,7 @@ import {
 } from "./frame.ts";
 import { FrameReader, type FrameSink } from "./receive/frame-reader.ts";
 import { ConnectionWriter, type ConnectionWriterOwner } from "./send/connection-writer.ts";
-import { addressOf, certificateOf, isSecure, type ServerSocket, unknownCaller } from "./peer.ts";
+import { addressOf, certificateOf, isSecure, unknownCaller } from "./peer.ts";
 import { PeerSettings } from "./peer-settings.ts";
 import { valueIn } from "./receive/request-head.ts";
 import type { ServerCall } from "./service.ts";
@@ -60,7 +61,7 @@ export interface ConnectionTraffic extends Pick<
 export class Connection implements FrameSink, ConnectionWriterOwner, StreamTableHost {
   readonly engine: Engine;
   readonly remoteAddress: string;
-  readonly #socket: ServerSocket;
+  readonly #socket: Socket;
   readonly #onClosed: (connection: Connection) => void;
   readonly #writer: ConnectionWriter;
   readonly #reader: FrameReader = new FrameReader(this);
@@ -90,7 +91,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   #reportedCalls = 0;
   #reportedBytes = 0;
 
-  constructor(engine: Engine, socket: ServerSocket, onClosed: (connection: Connection) => void) {
+  constructor(engine: Engine, socket: Socket, onClosed: (connection: Connection) => void) {
     const { limits } = engine;
     this.engine = engine;
     this.#socket = socket;

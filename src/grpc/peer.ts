@@ -6,8 +6,6 @@ import type { Socket } from "node:net";
 import { type PeerCertificate, TLSSocket } from "node:tls";
 import type { OnTurnedAway } from "./service.ts";
 
-export type ServerSocket = Socket;
-
 /** The address without the prefix that IPv4 addresses have on a listener for IPv4 and IPv6. */
 export function plainAddress(address: string): string {
   return address.replace(/^::ffff:(?=\d+\.)/, "");

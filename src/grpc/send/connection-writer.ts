@@ -12,6 +12,7 @@
  * - `PUMP_BYTES`: after all blocked streams together have written this much, `pump` waits for a later turn.
  * - `TURN_BYTES`: after the connection has pushed this much in one turn, all its streams wait for the next turn.
  */
+import type { Socket } from "node:net";
 import type { Caller } from "../../base/fair-queue.ts";
 import type { PingPolicy } from "../abuse.ts";
 import { Backlog } from "./backlog.ts";
@@ -27,7 +28,6 @@ import {
 } from "../frame.ts";
 import { SOCKET_QUEUE_BYTES } from "../limits.ts";
 import { OutputBuffer } from "./output.ts";
-import type { ServerSocket } from "../peer.ts";
 import type { Stream, StreamHost } from "../stream.ts";
 import { UnsentShare } from "./unsent-share.ts";
 
@@ -79,7 +79,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   /** How many more WINDOW_UPDATEs the client may send before they count as abuse. Each frame sent to it allows one more. */
   updateCredit = 0;
   readonly #engine: Engine;
-  readonly #socket: ServerSocket;
+  readonly #socket: Socket;
   readonly #owner: ConnectionWriterOwner;
   readonly #pings: PingPolicy;
   /**
@@ -119,12 +119,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   #closed = false;
   #endAfterFlush = false;
 
-  constructor(
-    engine: Engine,
-    socket: ServerSocket,
-    owner: ConnectionWriterOwner,
-    pings: PingPolicy,
-  ) {
+  constructor(engine: Engine, socket: Socket, owner: ConnectionWriterOwner, pings: PingPolicy) {
     this.#engine = engine;
     this.unsent = new UnsentShare(engine.unsent, owner, socket);
     this.replies = new Backlog(engine.limits.backpressureBytes, this.unsent);

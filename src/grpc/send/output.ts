@@ -3,7 +3,7 @@
  * all replies of a turn take one write and need no buffers of their own. Large payloads are not copied into a segment. The output
  * is therefore a list of pieces: ranges of segments, and those payloads between them.
  */
-import type { ServerSocket } from "../peer.ts";
+import type { Socket } from "node:net";
 import { PlainSocket } from "../plain-socket.ts";
 
 /** Holds a full frame, and usually all replies of a turn to one of many connections. */
@@ -64,7 +64,7 @@ export class OutputBuffer {
   }
 
   /** Gives everything to the socket in one write. Returns the number of bytes. */
-  flushTo(socket: ServerSocket): number {
+  flushTo(socket: Socket): number {
     const { size } = this;
     // Once the socket's queue is empty, it no longer needs the segments of earlier flushes.
     if (this.#inFlight.length > 0 && socket.writableLength === 0) this.#returnInFlightSegments();
@@ -94,14 +94,14 @@ export class OutputBuffer {
   }
 
   /** Writes an output that consists only of the first `size` bytes of the current segment. */
-  #writeSegment(socket: ServerSocket, size: number): void {
+  #writeSegment(socket: Socket, size: number): void {
     // A `PlainSocket` can write straight to the kernel. Only the bytes that the kernel has not taken go through Node's stream.
     const taken = socket instanceof PlainSocket ? socket.writeNow(this.bytes, size) : 0;
     if (taken < size) socket.write(this.bytes.subarray(taken, size), this.#onWritten);
     this.#inFlight.push(this.bytes);
   }
 
-  #writePieces(socket: ServerSocket): void {
+  #writePieces(socket: Socket): void {
     this.#endPiece();
     // Skip the bytes that the kernel takes at once. The count turns negative after them, and later pieces are written whole.
     let bytesToSkip = socket instanceof PlainSocket ? socket.writePiecesNow(this.#pieces) : 0;
