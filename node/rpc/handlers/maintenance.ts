@@ -1,6 +1,5 @@
 /** The Maintenance service, without snapshots (`snapshot.ts`) and downgrades (`downgrade.ts`). */
 import { API_ERRORS, type ApiError } from "../../../src/api/api-errors.ts";
-import { isFreeze } from "../../../src/api/freeze-alarm.ts";
 import {
   AlarmAction,
   AlarmType,
