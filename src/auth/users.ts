@@ -2,6 +2,7 @@
  * Keeps the users of etcd's Auth API in memory, and writes each change to the store. The records have etcd's format, authpb.User
  * by name, so that databases can move between etcd and Quorate in both directions.
  */
+import { assertDefined } from "../base/assert.ts";
 import { EMPTY, copyBytes } from "../base/bytes.ts";
 import type { BucketWriter } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
@@ -26,6 +27,8 @@ export class Users {
   readonly #writer: BucketWriter;
   readonly #codec: UserCodec;
   readonly #byName = new Map<string, User>();
+  /** The names of the users that have each role. */
+  readonly #namesByRole = new Map<string, Set<string>>();
 
   constructor(writer: BucketWriter, codec: UserCodec) {
     this.#writer = writer;
@@ -35,7 +38,7 @@ export class Users {
   /** Loads a stored record. */
   load(payload: Uint8Array): void {
     const user = this.#codec.decode(copyBytes(payload));
-    this.#byName.set(nameOf(user.name), user);
+    this.#remember(nameOf(user.name), user);
   }
 
   /** Replaces all users with these stored records. */
@@ -67,7 +70,7 @@ export class Users {
   }
 
   remove(name: string): void {
-    this.#byName.delete(name);
+    this.#forget(name);
     this.#writer.delete(Bucket.users, nameBytes(name));
   }
 
@@ -83,9 +86,8 @@ export class Users {
 
   /** Revokes a role from all users. */
   revokeFromAll(role: string): void {
-    for (const name of this.names()) {
-      const user = this.#byName.get(name);
-      if (user === undefined || !user.roles.includes(role)) continue;
+    for (const name of sortNames(this.#namesByRole.get(role) ?? [])) {
+      const user = assertDefined(this.#byName.get(name), "a user that has a role exists");
       this.setRoles(
         name,
         user,
@@ -95,8 +97,24 @@ export class Users {
   }
 
   #store(name: string, user: User): void {
-    this.#byName.set(name, user);
+    this.#remember(name, user);
     this.#writer.put(Bucket.users, nameBytes(name), this.#codec.encode(user));
+  }
+
+  #remember(name: string, user: User): void {
+    this.#forget(name);
+    this.#byName.set(name, user);
+    for (const role of user.roles)
+      this.#namesByRole.set(role, (this.#namesByRole.get(role) ?? new Set<string>()).add(name));
+  }
+
+  #forget(name: string): void {
+    for (const role of this.#byName.get(name)?.roles ?? []) {
+      const names = this.#namesByRole.get(role);
+      names?.delete(name);
+      if (names?.size === 0) this.#namesByRole.delete(role);
+    }
+    this.#byName.delete(name);
   }
 }
 
