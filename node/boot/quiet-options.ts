@@ -3,6 +3,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { silentLogger } from "../../src/base/ports.ts";
 import type { Config } from "../config/config.ts";
 import { MemberStats } from "../stats/stats.ts";
+import { fullDisk } from "../storage/disk-error.ts";
 import type { OpenOptions } from "./open-member.ts";
 
 /**
@@ -27,7 +28,7 @@ export function quietOptions(config: Config): {
     isCommand: true,
     onStage: () => {},
     stats: new MemberStats(),
-    onLogFull: () => onFatal(new Error("no space left for the write-ahead log")),
+    onLogFull: () => onFatal(fullDisk(config.walDir ?? config.dataDir, undefined)),
     onFatal: (error) => onFatal(error),
   };
   return { options, failed };

@@ -166,7 +166,7 @@ export async function runCommand(args: readonly string[], io: CommandIo): Promis
     if (io.isTerminal) io.stderr.write(CLEAR_LINE);
     if (io.signal.aborted) return ENDED_BY_SIGNAL;
     const { explainDisk } = await import("../storage/disk-error.ts");
-    const error = explainDisk(thrown, process.cwd());
+    const error = explainDisk(thrown, "a file that the command uses");
     if (!(error instanceof QuorateError)) throw error;
     io.stderr.write(`${programOf()} ${name}: ${error.message}\n`);
     return error.code === "configuration" ? EXIT_USAGE : EXIT_FAILURE;

@@ -150,6 +150,16 @@ export function explainDisk(thrown: unknown, fallbackPath: string): unknown {
   return found ?? thrown;
 }
 
+/**
+ * Like `explainDisk`, for work that writes only below `path`, but may read elsewhere. An error of an open file names no path, so
+ * only a lack of space is sure to concern `path`.
+ */
+export function explainFullDisk(thrown: unknown, path: string): unknown {
+  const explained = explainDisk(thrown, path);
+  const isFull = explained instanceof DiskError && explained.code === "resourceExhausted";
+  return isFull ? explained : thrown;
+}
+
 const DISK_FULL: ReadonlySet<unknown> = new Set(["ENOSPC", "EDQUOT"]);
 
 /** Whether a call failed because the disk, or this user's share of it, is full. */

@@ -13,6 +13,7 @@ import {
   mayBeData,
   type StoreFormat,
 } from "../../storage/data-dir.ts";
+import { explainFullDisk } from "../../storage/disk-error.ts";
 import { markOriginal } from "../../storage/origin.ts";
 import { writePlaceholder } from "../../storage/placeholder.ts";
 import {
@@ -103,7 +104,8 @@ async function build(
     } finally {
       await lock.close();
     }
-  } catch (error) {
+  } catch (thrown) {
+    const error = explainFullDisk(thrown, dataDir.root);
     for (const path of newDirectories) rmSync(path, { recursive: true, force: true });
     throw error;
   }

@@ -23,6 +23,7 @@ import type { HistoryPoint, KeyArchive, Stretch } from "../../../src/reports/arc
 import type { Change, ChangeQuery, Changes } from "../../../src/reports/key-changes.ts";
 import { printable } from "../../../src/reports/report.ts";
 import type { FlagValues } from "../../../src/process/flag.ts";
+import { explainFullDisk } from "../../storage/disk-error.ts";
 import { loadConfig } from "../../config/config.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { KeyReplay } from "./key-replay.ts";
@@ -150,6 +151,8 @@ export class RestoringArchive implements KeyArchive, Disposable {
       });
       await source.fill(join(folder, "store")).finally(() => source.close());
       return observer.result;
+    } catch (thrown) {
+      throw explainFullDisk(thrown, folder);
     } finally {
       await rm(folder, { recursive: true, force: true });
     }

@@ -5,6 +5,7 @@ import { revert } from "../../boot/revert.ts";
 import { loadConfig } from "../../config/config.ts";
 import { asOwner } from "../../storage/as-owner.ts";
 import { DataDir } from "../../storage/data-dir.ts";
+import { explainFullDisk } from "../../storage/disk-error.ts";
 import { command, usageError } from "./command.ts";
 
 export const COMMAND = command({
@@ -24,7 +25,11 @@ export const COMMAND = command({
     const flags = [`--data-dir=${root}`, ...(walDir === null ? [] : [`--wal-dir=${walDir}`])];
     const config = loadConfig(flags, {});
     const dataDir = new DataDir(config.dataDir, config.walDir);
-    const kept = await asOwner(dataDir, () => revert(config, io.signal));
+    const kept = await asOwner(dataDir, () => revert(config, io.signal)).catch(
+      (thrown: unknown) => {
+        throw explainFullDisk(thrown, dataDir.root);
+      },
+    );
     const { member, wal } = dataDir;
     io.stdout.write(
       `${root} now holds etcd's data: start etcd with the same flags.\nQuorate's files are kept in ${join(member, kept)} and ${join(wal, kept)}.\n`,

@@ -20,6 +20,7 @@ import type { CommandIo } from "../base/command-io.ts";
 import { toKeyLine } from "../base/key-lines.ts";
 import { command } from "./command.ts";
 import { quietOptions } from "../../boot/quiet-options.ts";
+import { explainFullDisk } from "../../storage/disk-error.ts";
 import { SOURCE_FLAGS } from "./restore-flags.ts";
 import { openRestoreSource } from "./restore-source.ts";
 
@@ -44,7 +45,9 @@ export const COMMAND = command({
     const folder = await mkdtemp(join(tmpdir(), "quorate-extract-"));
     try {
       const storePath = join(folder, "store");
-      await source.fill(storePath);
+      await source.fill(storePath).catch((thrown: unknown) => {
+        throw explainFullDisk(thrown, folder);
+      });
       const { options, failed } = quietOptions(config);
       const machine = await openStateMachine(options, storePath, { memberId: NO_MEMBER });
       try {
