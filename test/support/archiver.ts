@@ -46,6 +46,8 @@ interface Started<Status> {
 /** Archives a cluster into a folder, or into a bucket. For a bucket it runs `quorate-operator archive`, as pods do. */
 export class Archiver {
   readonly root: string;
+  /** Gets each line that an archiver in this process logs. */
+  onLog: (line: string) => void = () => {};
   readonly #cluster: Cluster;
   readonly #bucket: Bucket | null;
   readonly #keyFile: string;
@@ -133,8 +135,11 @@ export class Archiver {
 
   /** Writes to a file beside the members' logs, which are kept if the test fails. */
   #logger(): Logger {
-    const write = (fields: object, message: string): void =>
-      appendFileSync(`${this.root}.log`, `${message} ${JSON.stringify(fields)}\n`);
+    const write = (fields: object, message: string): void => {
+      const line = `${message} ${JSON.stringify(fields)}\n`;
+      appendFileSync(`${this.root}.log`, line);
+      this.onLog(line);
+    };
     return { debug: write, info: write, warn: write, error: write };
   }
 
