@@ -1,6 +1,7 @@
 /**
  * Tracks the peers that receive a snapshot from this member, and then the entries after it. A leader's log keeps those entries as
- * long as the peer makes progress. Otherwise a peer would need one snapshot after another, for as long as clients write.
+ * long as the peer makes progress, within the log's allowance. Otherwise a peer would need one snapshot after another, for as
+ * long as clients write.
  */
 import type { Logger } from "../../src/base/ports.ts";
 import type { RaftStatus } from "../../src/raft/status.ts";
@@ -18,6 +19,8 @@ interface CatchUp {
   index: number;
   /** When the peer counts as stalled. Infinity during the transfer, which has a deadline of its own. */
   stalledAtMs: number;
+  /** True from the start of the transfer until it fails, or until the peer acknowledges an entry after the snapshot. */
+  isCopying: boolean;
   readonly abort: AbortController;
   readonly beganWithRoom: boolean;
 }
@@ -37,6 +40,11 @@ export class CatchUps {
     this.#context = context;
   }
 
+  /** Whether a peer is receiving or opening a snapshot, and so cannot take entries yet. */
+  get isCopying(): boolean {
+    return this.#byPeer.values().some(({ isCopying }) => isCopying);
+  }
+
   /**
    * Keeps the entries after `index` while `transfer` runs, which must end when its signal says so. The peer then has `startMs` to
    * acknowledge its first entry. A failed transfer also leaves it some time, because only the last reply may have been lost.
@@ -48,13 +56,15 @@ export class CatchUps {
     startMs: number = STALLED_MS,
   ): Promise<T> {
     const abort = new AbortController();
-    const catchUp = { index, stalledAtMs: Infinity, abort, beganWithRoom: this.#hasRoom() };
+    const beganWithRoom = this.#hasRoom();
+    const catchUp = { index, stalledAtMs: Infinity, isCopying: true, abort, beganWithRoom };
     this.#byPeer.set(peer, catchUp);
     try {
       const result = await transfer(abort.signal);
       catchUp.stalledAtMs = performance.now() + startMs;
       return result;
     } catch (error) {
+      catchUp.isCopying = false;
       catchUp.stalledAtMs = abort.signal.aborted ? -Infinity : performance.now() + STALLED_MS;
       throw error;
     }
@@ -71,8 +81,11 @@ export class CatchUps {
           this.#byPeer.delete(peer);
           continue;
         }
-        if (match > catchUp.index)
-          [catchUp.index, catchUp.stalledAtMs] = [match, nowMs + STALLED_MS];
+        if (match > catchUp.index) {
+          catchUp.index = match;
+          catchUp.stalledAtMs = nowMs + STALLED_MS;
+          catchUp.isCopying = false;
+        }
       }
       if (match !== undefined) first = Math.min(first, catchUp.index);
     }

@@ -2,13 +2,11 @@
  * Tracks the readers of the log, which are archives, standby clusters, and read replicas. Each reader receives the log on a
  * stream. A reader that gives a name is also remembered between its streams, and the log keeps the entries that such a named
  * reader has not acknowledged. It does so only for a limited time after the reader's last message, so that a reader that is gone
- * for good does not fill the disk. node/member/log-retention.ts has the other limits.
+ * for good does not fill the disk. node/member/log-retention.ts limits the size of the log.
  */
 
 /** A named reader is forgotten after it has sent nothing for this long. */
 const FORGET_AFTER_MS = 600_000;
-/** A reader makes progress for this long after it has acknowledged further entries. It tells other members twice a minute. */
-const PROGRESS_MS = 60_000;
 /** After the member starts, its readers have this long to reconnect. */
 const RECONNECT_GRACE_MS = 60_000;
 const NAMED_READERS_MAX = 16;
@@ -46,8 +44,6 @@ interface NamedReader {
   /** The reader has all entries up to this index. */
   acknowledged: number;
   forgetAtMs: number;
-  /** Until then, the reader counts as making progress. */
-  progressUntilMs: number;
   /** Whether it only holds the entries for a standby that is being seeded. */
   isSeed: boolean;
 }
@@ -67,6 +63,11 @@ export class LogReaders {
 
   get streamCount(): number {
     return this.#streams.size;
+  }
+
+  /** Whether a standby is being seeded, and has yet to read the entries after its snapshot. */
+  get isCopying(): boolean {
+    return this.#named.values().some(({ isSeed }) => isSeed);
   }
 
   /** Named readers, with the entry up to which they have everything. */
@@ -108,21 +109,14 @@ export class LogReaders {
    */
   begin(name: string, acknowledged: number, nowMs: number, copyMs: number = 0): boolean {
     const isNewStandby = !this.#named.has(name) && name.startsWith(STANDBY_LEAD);
-    const wasSeeded = isNewStandby && this.#dropSeeds(acknowledged);
+    if (isNewStandby) this.#dropSeeds(acknowledged);
     if (!this.#named.has(name) && this.#named.size >= NAMED_READERS_MAX) {
       this.#forgetSilent(nowMs);
       if (this.#named.size >= NAMED_READERS_MAX) return false;
     }
-    const reader = this.#named.get(name) ?? {
-      acknowledged,
-      forgetAtMs: 0,
-      progressUntilMs: wasSeeded ? nowMs + PROGRESS_MS : 0,
-      isSeed: copyMs > 0,
-    };
-    this.#named.set(name, reader);
-    this.acknowledge(name, acknowledged, nowMs);
-    reader.acknowledged = acknowledged;
-    if (copyMs > 0) reader.forgetAtMs = reader.progressUntilMs = nowMs + copyMs;
+    const isSeed = copyMs > 0;
+    const forgetAtMs = nowMs + (isSeed ? copyMs : FORGET_AFTER_MS);
+    this.#named.set(name, { acknowledged, forgetAtMs, isSeed });
     return true;
   }
 
@@ -133,9 +127,12 @@ export class LogReaders {
       return;
     }
     reader.forgetAtMs = nowMs + FORGET_AFTER_MS;
-    if (index <= reader.acknowledged) return;
-    reader.acknowledged = index;
-    reader.progressUntilMs = nowMs + PROGRESS_MS;
+    reader.acknowledged = Math.max(reader.acknowledged, index);
+  }
+
+  /** Keeps nothing more for this reader. Returns whether it was known. */
+  forget(name: string): boolean {
+    return this.#named.delete(name);
   }
 
   /**
@@ -143,27 +140,17 @@ export class LogReaders {
    * whole log, while readers may still reconnect after a start.
    */
   firstNeeded(nowMs: number): number {
-    if (nowMs < this.#reconnectDeadlineMs) return 0;
     this.#forgetSilent(nowMs);
+    if (nowMs < this.#reconnectDeadlineMs) return 0;
     let first = Number.POSITIVE_INFINITY;
     for (const { acknowledged } of this.#named.values()) first = Math.min(first, acknowledged + 1);
     return first;
   }
 
-  /** Like `firstNeeded`, but only for the readers that are making progress. */
-  firstInProgress(nowMs: number): number {
-    let first = Number.POSITIVE_INFINITY;
-    for (const { acknowledged, progressUntilMs } of this.#named.values())
-      if (nowMs < progressUntilMs) first = Math.min(first, acknowledged + 1);
-    return first;
-  }
-
-  /** A standby that begins after `index` keeps its entries by itself. Returns whether a seed has kept them so far. */
-  #dropSeeds(index: number): boolean {
-    const countBefore = this.#named.size;
+  /** A standby that begins after `index` keeps its entries by itself. */
+  #dropSeeds(index: number): void {
     for (const [name, { isSeed, acknowledged }] of this.#named)
       if (isSeed && acknowledged === index) this.#named.delete(name);
-    return this.#named.size < countBefore;
   }
 
   #forgetSilent(nowMs: number): void {

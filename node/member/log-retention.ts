@@ -3,11 +3,8 @@
  * is flushed to disk. Followers may need them for longer, and so may readers: clients, such as standbys, that read the log under
  * a name.
  *
- * The log has a size limit, except for a peer or a reader that is making progress. It keeps less when space is short:
- * - Without much room on the disks (`disk.hasRoomForCopies`), the size limit applies to everyone.
- * - If the log's disk is low on space (`disk.isLogDiskLow`), it keeps no extra entries for readers.
- * - If the store's disk is full (`disk.isFull`), or there is no space for the next WAL file (`wal.full`), it keeps none for
- *   followers either. `#isOutOfSpace` stands for either of these two.
+ * For all of them together, the log has one allowance, which `#allowanceBytes` computes. Beyond it, the oldest entries are
+ * released even if they are needed. A follower then gets a snapshot, and a reader has to take one.
  *
  * This file also starts the store's flushes, and the checkpoints of its key index. A checkpoint only makes a restart faster, so
  * the release of entries never waits for one.
@@ -21,28 +18,25 @@ import { IndexCheckpoints } from "../storage/index-checkpoint.ts";
 import type { CatchUps } from "../consensus/catch-ups.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 
-/**
- * The default size limit of the log. Beyond it, the oldest entries are released even if a follower or a reader needs them. The
- * follower then gets a snapshot, and the reader has to take one.
- */
-const BYTES_MAX = 512 * 1024 * 1024;
+/** What the log may take beyond the size of the store, so that followers and readers of a small store can be away for a while. */
+const MARGIN_BYTES = 512 * 1024 * 1024;
 /** Pause between two attempts to get space for the log. */
 const RETRY_MS = 1_000;
 
 export interface RetentionOptions {
   readonly wal: Wal;
-  readonly readers: Pick<LogReaders, "firstNeeded" | "firstInProgress">;
-  readonly catchUps: Pick<CatchUps, "firstNeeded">;
+  readonly readers: Pick<LogReaders, "firstNeeded" | "isCopying">;
+  readonly catchUps: Pick<CatchUps, "firstNeeded" | "isCopying">;
   /** Called with the first entry that is left, after each release. */
   readonly onReleased?: (firstIndex: number) => void;
   /** Called at each use, since a received snapshot replaces the state machine. */
   readonly machine: () => StateMachine;
   readonly storePath: () => string;
-  readonly disk: Pick<DiskSpace, "isFull" | "isLogDiskLow" | "hasRoomForCopies">;
+  readonly disk: Pick<DiskSpace, "isFull" | "logRoomBytes">;
   /** How many applied entries the log keeps for followers that are behind. */
   readonly catchUpEntries: number;
-  /** The size up to which the log's files keep entries for followers and readers. Default 512 MiB. */
-  readonly bytesMax?: number;
+  /** Replaces `MARGIN_BYTES`. */
+  readonly marginBytes?: number;
   /** Called before the store is flushed. After the flush, a restart does not apply the entries up to this point again. */
   readonly onFlush?: () => void;
   readonly logger: Logger;
@@ -57,13 +51,16 @@ export class LogRetention {
   readonly #onReleased: RetentionOptions["onReleased"];
   readonly #disk: RetentionOptions["disk"];
   readonly #catchUpEntries: number;
-  readonly #bytesMax: number;
+  readonly #marginBytes: number;
   readonly #onFlush: RetentionOptions["onFlush"];
   readonly #onFatal: (error: unknown) => void;
   readonly #checkpoints: IndexCheckpoints;
   #flushing: Promise<void> | null = null;
   #nowMs = 0;
-  #isOutOfSpace = false;
+  /** How much of the log was written during copies. */
+  #backlogBytes = 0;
+  /** The WAL's count of written bytes when the backlog was last updated. */
+  #writtenBytes = 0;
   #retriedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: RetentionOptions) {
@@ -74,25 +71,19 @@ export class LogRetention {
     this.#disk = options.disk;
     this.#machine = options.machine;
     this.#catchUpEntries = options.catchUpEntries;
-    this.#bytesMax = options.bytesMax ?? BYTES_MAX;
+    this.#marginBytes = options.marginBytes ?? MARGIN_BYTES;
     this.#onFlush = options.onFlush;
     this.#onFatal = options.onFatal;
     const flush = (): Promise<void> => this.#flush();
     this.#checkpoints = new IndexCheckpoints({ ...options, flush });
   }
 
-  /**
-   * Releases old entries, and starts a flush or a checkpoint if one is due. Called about ten times a second. On a full disk, the
-   * log keeps only what the store lacks.
-   */
+  /** Releases old entries, and starts a flush or a checkpoint if one is due. Called about ten times a second. */
   tick(nowMs: number): void {
     const { buffer } = this.#machine();
     this.#nowMs = nowMs;
-    // `wal.full` counts even if the current WAL file still has room. Writes are rejected in this state, so that file may never
-    // fill up.
-    this.#isOutOfSpace = this.#disk.isFull || this.#wal.full;
     this.#release();
-    if (!this.#isOutOfSpace) this.#checkpoints.tick(nowMs);
+    if (!this.#disk.isFull && !this.#wal.full) this.#checkpoints.tick(nowMs);
     if (buffer.flushDue(nowMs)) void this.#flush();
     // While the WAL is full, keep trying to create its next file, and flush the store so that more entries can be released.
     if (!this.#wal.full || nowMs - this.#retriedAtMs < RETRY_MS) return;
@@ -129,29 +120,39 @@ export class LogRetention {
     await this.#flushing;
   }
 
-  /**
-   * Releases old entries. Keeps those that the store on disk lacks and, up to the size limit, those that followers or readers
-   * need.
-   */
+  /** Keeps the entries that the store on disk lacks and, within the allowance, those that followers or readers need. */
   #release(): void {
     const { durableIndex, appliedIndex } = this.#machine().buffer;
-    // First, release the entries that nothing needs, however small the log is.
-    const firstForFollowers = appliedIndex - this.#catchUpEntries;
-    const firstForCatchUps = this.#catchUps.firstNeeded(this.#nowMs);
-    // Readers and catch-ups must never block writes.
-    const firstForOthers = this.#disk.isLogDiskLow()
-      ? Number.POSITIVE_INFINITY
-      : Math.min(firstForCatchUps, this.#readers.firstNeeded(this.#nowMs));
-    const firstNeeded = Math.min(durableIndex, firstForFollowers, firstForOthers);
+    const firstNeeded = Math.min(
+      durableIndex,
+      appliedIndex - this.#catchUpEntries,
+      this.#catchUps.firstNeeded(this.#nowMs),
+      this.#readers.firstNeeded(this.#nowMs),
+    );
     if (firstNeeded > this.#wal.firstIndex()) this.#wal.release(firstNeeded as Index);
-    // Second, release entries that only followers and readers need, but never beyond `durableIndex`. With a size limit,
-    // `release` stops as soon as the log fits.
-    const firstInProgress =
-      this.#isOutOfSpace || !this.#disk.hasRoomForCopies()
-        ? Number.POSITIVE_INFINITY
-        : Math.min(firstForCatchUps, this.#readers.firstInProgress(this.#nowMs));
-    const sizeLimit = this.#isOutOfSpace ? 0 : this.#bytesMax;
-    this.#wal.release(Math.min(durableIndex, firstInProgress) as Index, sizeLimit);
+    this.#updateBacklog();
+    this.#wal.release(durableIndex as Index, this.#allowanceBytes());
     this.#onReleased?.(this.#wal.firstIndex());
+  }
+
+  /** The backlog grows only during a copy, and shrinks with the log. */
+  #updateBacklog(): void {
+    const { counters, bytesOnDisk } = this.#wal;
+    if (this.#catchUps.isCopying || this.#readers.isCopying)
+      this.#backlogBytes += counters.bytes - this.#writtenBytes;
+    this.#backlogBytes = Math.min(this.#backlogBytes, bytesOnDisk);
+    this.#writtenBytes = counters.bytes;
+  }
+
+  /**
+   * The log may take a margin more than a new copy would cost, and no more than it leaves free on its disk. A copy costs the size
+   * of the store, or the writes that arrive meanwhile if those are more. Without the latter, a copy of a small store under heavy
+   * writes would begin again forever.
+   */
+  #allowanceBytes(): number {
+    // The next file may not fit although bytes are free, for example under a disk quota. Writes are rejected until it does.
+    if (this.#wal.full) return 0;
+    const copyBytes = Math.max(this.#machine().buffer.liveBytes, this.#backlogBytes);
+    return Math.min(copyBytes + this.#marginBytes, this.#disk.logRoomBytes);
   }
 }

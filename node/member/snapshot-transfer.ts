@@ -11,6 +11,7 @@ import type { SnapshotHeader } from "../../src/api/gen/peer.ts";
 import type { Backend } from "../../src/backend/backend.ts";
 import type { LevelOptions } from "../../src/backend/level.ts";
 import { openStore } from "../../src/backend/open-store.ts";
+import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
@@ -20,7 +21,7 @@ import type { Index, MemberId, Membership, SnapshotPosition, Term } from "../../
 import type { DataDir, Identity } from "../storage/data-dir.ts";
 import type { Fence } from "../integrity/fence.ts";
 import { discardStore, doubtStore, markOutvoted } from "../storage/discard-store.ts";
-import { lackOfRoom } from "../storage/set-aside.ts";
+import { refusalForRoom, roomForSnapshot } from "../storage/snapshot-room.ts";
 import type { Origin } from "../storage/origin.ts";
 import type { RaftLoop } from "../consensus/raft-loop.ts";
 import type { Admission } from "../admission/admission.ts";
@@ -38,8 +39,11 @@ import type { CatchUps } from "../consensus/catch-ups.ts";
 import type { FormatKeeper } from "./store-format.ts";
 
 const POLL_INSTALL_MS = 10;
-/** After a transfer was given up for lack of room, the log and the store have this long to return their space. */
-const RETURN_SPACE_MS = 10_000;
+/**
+ * The pause after a failed transfer. One that was given up for lack of room gets the longest, in which the log and the store
+ * return their space.
+ */
+const RETRY: Backoff = { firstMs: 100, longestMs: 10_000 };
 const SENDER_NOT_ACCEPTED = "this member does not follow the sender";
 
 export interface SnapshotTransferContext {
@@ -77,6 +81,8 @@ export class SnapshotTransfer implements SnapshotTarget {
   readonly #context: SnapshotTransferContext;
   readonly #connect: PeerConnector;
   readonly #sending = new Map<MemberId, Sending>();
+  /** How many transfers to each peer have failed in a row. */
+  readonly #failures = new Map<MemberId, number>();
   /** Updates the statistics when the incoming snapshot ends. Null while no snapshot is being received. */
   #onReceiveEnd: OnTransferEnd | null = null;
   /** The snapshot that was offered to Raft, until it is installed or discarded. */
@@ -160,13 +166,19 @@ export class SnapshotTransfer implements SnapshotTarget {
     if (header.term < loop.softState.term) return "the sender is no longer the leader";
     // A transfer that resumes has already taken a part of its room.
     if (header.mark.index > machine.appliedIndex)
-      return header.resumes ? "" : lackOfRoom(this.#context.dataDir, machine.buffer.liveBytes);
+      return header.resumes ? "" : this.#checkRoom(header.size);
     // This member does not need the data, but the leader must learn that. So the position is offered anyway, and Raft replies
     // with this member's progress (unless the position shows that the two logs have diverged). Without that reply, a leader of
     // release 0.1.0 would keep sending snapshots to a member that was rebuilt from its peers.
     const { index, term } = header.mark;
     this.#offer(header, { index, term, membership: machine.membership() } as SnapshotPosition);
     return "the snapshot is not newer than this member's data";
+  }
+
+  #checkRoom(snapshotBytes: number): string {
+    const refusal = refusalForRoom(this.#context.dataDir, snapshotBytes);
+    if (refusal !== "") this.copy.onNoRoom(roomForSnapshot(snapshotBytes), performance.now());
+    return refusal;
   }
 
   /** Creates the empty store into which the receiver writes the snapshot. */
@@ -302,6 +314,7 @@ export class SnapshotTransfer implements SnapshotTarget {
         logger.info({ peer: to, index: sealed.appliedIndex, size }, "sent snapshot to peer");
         stats.snapshots.observe((performance.now() - began) / 1000);
         onEnd(performance.now(), "succeeded", size);
+        this.#failures.delete(to);
       } finally {
         await sealed.view.close();
       }
@@ -311,7 +324,10 @@ export class SnapshotTransfer implements SnapshotTarget {
       if (code === "corruption") throw error;
       onEnd(performance.now(), "failed", 0);
       if (!ending.aborted) logger.warn({ peer: to, reason }, "could not send snapshot to peer");
-      else await sleep(RETURN_SPACE_MS, null, { signal }).catch(() => {});
+      const failures = (this.#failures.get(to) ?? 0) + 1;
+      this.#failures.set(to, failures);
+      const pauseMs = ending.aborted ? RETRY.longestMs : backoffMs(RETRY, failures);
+      await sleep(pauseMs, null, { signal }).catch(() => {});
     }
     loop.onSnapshotEnded(to);
   }

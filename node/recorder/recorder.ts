@@ -186,6 +186,7 @@ export class Recorder {
       keepsAllHistory: config.autoCompaction.mode === "off",
       setAside: setAside ?? [],
       isFallingBehind: this.#lag.isFallingBehind,
+      snapshotNeedsBytes: this.#context.stats.copy.neededBytes(performance.now()),
       emptyLeases: countEmptyLeases(machine.lessor),
       knowsSetAside: setAside !== null,
       loopDelayMs: this.#delays.loopDelayMs,

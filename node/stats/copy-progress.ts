@@ -3,6 +3,8 @@ import type { CopyReport } from "../../src/api/boot.ts";
 
 /** A copy counts as advancing for this long after its last step. */
 const PAUSE_MS_MAX = 60_000;
+/** A lack of room is reported for this long. A leader offers its snapshot again much sooner. */
+const NO_ROOM_MS = 30_000;
 
 export class CopyProgress {
   /** When the last snapshot began, or else when the member did. */
@@ -10,6 +12,7 @@ export class CopyProgress {
   #snapshotUntilMs = Number.NEGATIVE_INFINITY;
   #logUntilMs = Number.NEGATIVE_INFINITY;
   #appliedIndex = Number.POSITIVE_INFINITY;
+  #noRoom: { readonly neededBytes: number; readonly untilMs: number } | null = null;
 
   constructor(nowMs: number) {
     this.#beganAtMs = nowMs;
@@ -17,6 +20,17 @@ export class CopyProgress {
 
   onSnapshotBegun(nowMs: number): void {
     this.#beganAtMs = nowMs;
+    this.#noRoom = null;
+  }
+
+  /** Called when the member rejects a snapshot, because less than `neededBytes` is free. */
+  onNoRoom(neededBytes: number, nowMs: number): void {
+    this.#noRoom = { neededBytes, untilMs: nowMs + NO_ROOM_MS };
+  }
+
+  /** Returns the free space that a snapshot needs if the member keeps rejecting it for that reason, or else 0. */
+  neededBytes(nowMs: number): number {
+    return this.#noRoom !== null && nowMs < this.#noRoom.untilMs ? this.#noRoom.neededBytes : 0;
   }
 
   /** `nextStepMs` is how long the step after this one may take. */

@@ -38,10 +38,6 @@ const RELEASE_RESERVE_BELOW = 0.875;
 const LOG_LEAVES_FREE = 0.625;
 /** A commit or a flush of the store waits while less than this many times the work space is free. */
 const STEP_WAITS_BELOW = { commit: 0.5, flush: 0.25 } as const;
-/** With a smaller share of the log's disk free, and less than plenty, the log keeps nothing for readers that are behind. */
-const LOG_FREE_SHARE_MIN = 0.1;
-/** Far enough above a full disk that the next files of the log, and the reserve, still fit. */
-const COPIES_LEAVE_BYTES = 512 * MIB;
 /**
  * The reserve is given back only after the free space has been steady this long. A program that is still filling the disk would
  * take that space too.
@@ -163,19 +159,10 @@ export class DiskSpace {
     return this.#logSize.free - this.#workBytes() * LOG_LEAVES_FREE;
   }
 
-  /** Whether the log should keep no entries for readers that are behind. */
-  isLogDiskLow(): boolean {
-    const { free, total } = this.#logSize;
-    // The store's work space is not the log's to use. On a small disk, it is more than the share below.
-    const storeBytes = this.#isLogOnSameDisk === false ? 0 : this.#workBytes() * FULL_BELOW;
-    return free - storeBytes < Math.min(total * LOG_FREE_SHARE_MIN, PLENTY_BYTES);
-  }
-
-  /** Whether the log may grow beyond its size limit. A snapshot that is being sent also keeps deleted files of the store. */
-  hasRoomForCopies(): boolean {
-    return (
-      !this.isLogDiskLow() && Math.min(this.#size.free, this.#logSize.free) > COPIES_LEAVE_BYTES
-    );
+  /** The free space on the log's disk, without what the store needs in order to accept writes. Negative if that is missing. */
+  get logRoomBytes(): number {
+    const storeBytes = this.#isLogOnSameDisk === false ? 0 : this.#workBytes() * FULL_UNTIL;
+    return this.#logSize.free - storeBytes;
   }
 
   /**

@@ -38,7 +38,7 @@ export interface LogReadOptions {
   /**
    * A name for the reader: at most 64 letters, digits, `-`, `_` and `.`. All members among the client's endpoints keep the
    * entries that a named reader has not acknowledged. They keep them until the reader has been silent for ten minutes, or until
-   * the log is too large. While the reader acknowledges further entries, only the free disk space limits the log.
+   * the log has reached its allowance (docs/disk-space.md).
    */
   readonly reader?: string | undefined;
   /** The id of the cluster that must answer. The default is any. */

@@ -385,7 +385,17 @@ class LogCall implements StreamReceiver, LogStream {
   }
 
   #sendGone(): void {
-    this.#send({ kind: "gone", value: { firstIndex: this.#firstIndex() } });
+    const { logReaders, logger } = this.#context;
+    const [reader, firstIndex] = [this.#openRequest?.reader ?? "", this.#firstIndex()];
+    // The reader needs a new snapshot, so the entries that are left are of no use to it. An archiver would even resume with the
+    // oldest of them, and lose its place again before it reaches that snapshot.
+    if (logReaders.forget(reader)) {
+      logger.warn(
+        { reader, index: this.#nextIndex, firstIndex },
+        "a reader needs entries that the log no longer has: make the reader faster, or free disk space",
+      );
+    }
+    this.#send({ kind: "gone", value: { firstIndex } });
     this.#call.end(Status.ok, "");
   }
 

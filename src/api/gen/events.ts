@@ -503,14 +503,19 @@ export interface MemberVitals {
   isFallingBehind: boolean;
   /** The number of leases without keys. */
   emptyLeases: number;
+  /** The free space that a snapshot needs, while the member rejects it because less is free. Otherwise 0, as before 0.6.0. */
+  snapshotNeedsBytes: number;
 }
 
 export function memberVitals(init: Partial<MemberVitals> | null = null): MemberVitals {
-  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null, state: "", release: "", ignoredPeers: 0, keepsAllHistory: false, setAside: [], knowsSetAside: false, isFallingBehind: false, emptyLeases: 0 };
+  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null, state: "", release: "", ignoredPeers: 0, keepsAllHistory: false, setAside: [], knowsSetAside: false, isFallingBehind: false, emptyLeases: 0, snapshotNeedsBytes: 0 };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendMemberVitals(w: Writer, m: MemberVitals): void {
+  if (m.snapshotNeedsBytes !== 0) {
+    w.int(216, m.snapshotNeedsBytes);
+  }
   if (m.emptyLeases !== 0) {
     w.int(208, m.emptyLeases);
   }
@@ -615,7 +620,7 @@ export function encodeMemberVitals(m: MemberVitals): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26]);
+const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27]);
 
 export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
   let peersList: PeerVitals[] | null = null;
@@ -744,6 +749,10 @@ export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
       }
       case 208: {
         m.emptyLeases = r.int64();
+        break;
+      }
+      case 216: {
+        m.snapshotNeedsBytes = r.int64();
         break;
       }
       default:

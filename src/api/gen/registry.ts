@@ -472,6 +472,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"knows_set_aside","property":"knowsSetAside","number":24,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"is_falling_behind","property":"isFallingBehind","number":25,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"empty_leases","property":"emptyLeases","number":26,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"snapshot_needs_bytes","property":"snapshotNeedsBytes","number":27,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   SetAside: defineMessage("quorate.SetAside", setAside, encodeSetAside, decodeSetAside, [
     {"name":"path","property":"path","number":1,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},

@@ -1,7 +1,7 @@
 /**
- * The rules with which `quorate ctl doctor` finds faults of the quota, of the size limits of prefixes, and of unused space. Each
- * fault has a period: `ongoingPeriod(evidence)` is that of a fault with an unknown start, and `periodOfAlarm` is that of an
- * alarm.
+ * The rules with which `quorate ctl doctor` finds faults of the quota, of the size limits of prefixes, of unused space, and of
+ * the room for a snapshot. Each fault has a period: `ongoingPeriod(evidence)` is that of a fault with an unknown start, and
+ * `periodOfAlarm` is that of an alarm.
  */
 import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
@@ -25,6 +25,7 @@ export function spaceFaults(evidence: Evidence): Fault[] {
     ...quotaFaults(evidence),
     ...prefixLimitFaults(evidence),
     ...fragmentationFaults(evidence),
+    ...snapshotRoomFaults(evidence),
   ];
 }
 
@@ -114,6 +115,26 @@ function fragmentationFaults(evidence: Evidence): Fault[] {
     const cause = `The files of ${name} take ${size(storeBytes)}, of which only ${size(usedBytes)} is in use.`;
     return [
       { ...ongoingPeriod(evidence), kind: "fragmented", member: name, severity: "warning", cause },
+    ];
+  });
+}
+
+function snapshotRoomFaults(evidence: Evidence): Fault[] {
+  return evidence.members.flatMap(({ name, vitals }): Fault[] => {
+    if (!vitals?.snapshotNeedsBytes) return [];
+    return [
+      {
+        ...ongoingPeriod(evidence),
+        kind: "diskFull",
+        member: name,
+        severity: "problem",
+        // Outweighs a disk that is merely full, for which it would help to delete keys.
+        weight: Number.MAX_VALUE,
+        cause: `${name} cannot catch up, because a snapshot needs about ${size(vitals.snapshotNeedsBytes)} of its disk, and only ${size(vitals.disk.freeBytes)} is free.`,
+        effect: "It gets no new writes until it has room for the snapshot.",
+        remedy:
+          "Free or add disk space. The member then takes the snapshot by itself (docs/disk-space.md).",
+      },
     ];
   });
 }

@@ -99,12 +99,14 @@ it("a transfer that has taken most of the free space continues beside a store th
     identity,
     admission: { accepts: () => true },
     dataDir: { member, space: { size: { free: 900 } } },
-    machine: { appliedIndex: 1, buffer: { liveBytes: 1_000 }, members: { isRemoved: () => false } },
+    stats: new MemberStats(),
+    machine: { appliedIndex: 1, members: { isRemoved: () => false } },
     loop: { softState: { term: 3 } },
   } as unknown as SnapshotTransferContext);
   const header = snapshotHeader({
     handshake: makeHandshake({ ...identity, memberId: PEER } as Identity, identity.memberId),
     term: 3,
+    size: 1_000,
     mark: { index: 9, term: 3, membership: null },
   });
   assert.match(transfer.refusal(header), /rm -r .*kept-store\.1/);
