@@ -36,7 +36,6 @@ import type { SnapshotTarget } from "../peer/snapshot-receiver.ts";
 import { sendSnapshot } from "../peer/send-snapshot.ts";
 import type { OnTransferEnd, TransferOutcome } from "../stats/transfer-stats.ts";
 import type { CatchUps } from "../consensus/catch-ups.ts";
-import type { FormatKeeper } from "./store-format.ts";
 
 const POLL_INSTALL_MS = 10;
 /**
@@ -60,7 +59,6 @@ export interface SnapshotTransferContext {
   readonly peers: Pick<PeerCalls, "urlOf">;
   readonly catchUps: CatchUps;
   readonly admission: Pick<Admission, "accepts" | "isApart">;
-  readonly storeFormat: Pick<FormatKeeper, "hasChosenFormat2" | "onLeaderChoseFormat2">;
   openMachine(backend: Backend): Promise<StateMachine>;
   raftStatus(): RaftStatus;
 }
@@ -188,13 +186,9 @@ export class SnapshotTransfer implements SnapshotTarget {
     const from = (header.handshake?.from ?? 0n) as MemberId;
     this.#onReceiveEnd = this.#context.stats.snapshotsReceived.begin(from, performance.now());
     try {
-      const { config, dataDir, machine, storeFormat } = this.#context;
-      // If the leader has switched to value files by itself, a new member does so now, so that it need not convert the snapshot
-      // afterward. That can change `usesValueFiles`, which is therefore read next.
-      if (header.isFormatSettled) storeFormat.onLeaderChoseFormat2();
-      const { usesValueFiles } = machine.backend.values;
+      const { config, dataDir } = this.#context;
       const path = dataDir.createIncomingStore();
-      return { path, backend: await openStore(path, { ...config, usesValueFiles, isDraft: true }) };
+      return { path, backend: await openStore(path, { ...config, isDraft: true }) };
     } catch (error) {
       // The disk may be full. The leader tries again.
       this.#recordReceive("failed", 0);
@@ -302,7 +296,6 @@ export class SnapshotTransfer implements SnapshotTarget {
           format: SNAPSHOT_FORMAT,
           size: machine.buffer.liveBytes,
           streamId: randomBytes(8).readBigUInt64BE(),
-          isFormatSettled: this.#context.storeFormat.hasChosenFormat2,
         });
         logger.info({ peer: to, index: sealed.appliedIndex }, "sending snapshot to peer");
         const route = { url: () => peers.urlOf(to), connect: this.#connect };

@@ -28,7 +28,6 @@ it("the log keeps the entry at which Raft continues after a snapshot, although t
     stats: new MemberStats(),
     machine: { buffer: { sealedView: async () => sealed, liveBytes: 0 } },
     peers: { urlOf: () => "http://127.0.0.1:1" },
-    storeFormat: { hasChosenFormat2: false },
     catchUps,
     fence: { isRaised: false },
     loop: { onSnapshotEnded: () => {} },
