@@ -14,6 +14,8 @@ const PLAIN_LOADS: Readonly<Record<string, string>> = {
   import: "256 callers import values of 500 KB",
   puts: "5,000 callers put 100 bytes",
   "one-member": "5,000 callers put and 32 list 4 MB, all at one member",
+  "slow-readers": "24 callers list 16 MB at 1 MB/s each, all at one member",
+  "slow-uploads": "60 callers put 1 MB as JSON at 100 kB/s each, all at one member",
   watchers: "10,000 watchers follow a key of 1 KB that changes 100 times a second",
   resume: "2,000 watchers resume from up to 20,000 changes back",
   "one-lease": "64 callers rewrite the 10,000 keys of one lease",
@@ -46,6 +48,9 @@ export function flagsOfLoad(load: string): string[] {
 /** All later writes wait for these single entries, so they have floors of their own. */
 export const DELETES: ReadonlySet<string> = new Set(["delete", "watched-delete"]);
 
+/** A client that is slow but steady must get no error. */
+const SLOW: ReadonlySet<string> = new Set(["slow-readers", "slow-uploads"]);
+
 /** `a` is judged, beside etcd as `b`, and beside a release. A side is absent if it was not measured. */
 export type Outcomes = Partial<Record<"a" | "b" | "release", Outcome>>;
 
@@ -74,6 +79,7 @@ export function missedFloors(load: string, { a, b, release }: Outcomes): string[
         atMost("bad requests, %", a.badPercent, 5),
         atMost("new instance, s", a.newcomerSeconds, 2),
         atLeast("rate as a ratio to etcd", ratio("perSecond", b), 0.8),
+        SLOW.has(load) ? atMost("failed calls of the heavy tenant", a.failed, 0) : [],
       ];
   return [...always, ...own, a.perSecond > 0 ? [] : ["the heavy tenant completed nothing"]].flat();
 }

@@ -56,6 +56,7 @@ export class Tenant extends Running implements Disposable {
     user: "bystander" | "heavy",
   ) {
     tls.write(user, issue(tls.authority, { commonName: user, uses: ["client"] }));
+    tls.write("nameless", issue(tls.authority, { commonName: null, uses: ["client"] }));
     const flags = [
       ...flagsOfLoad(user === "heavy" ? load : user),
       `--endpoints=${cluster.endpoints}`,
@@ -64,6 +65,9 @@ export class Tenant extends Running implements Disposable {
       `--cacert=${tls.path("ca.pem")}`,
       `--cert=${tls.path(`${user}.pem`)}`,
       `--key=${tls.path(`${user}.key`)}`,
+      `--gateway=${cluster.members[0]?.httpUrl}`,
+      `--gateway-cert=${tls.path("nameless.pem")}`,
+      `--gateway-key=${tls.path("nameless.key")}`,
     ];
     super([tool("kubeload"), ...flags], { timeoutMs: seconds * 1000 + SLACK_MS });
   }

@@ -41,6 +41,9 @@ it("a trial counts the heavy tenant's work, and each floor can be missed", async
     "forwarded",
   ] as const)
     assert.equal(missedFloors("puts", { a: { ...good, [name]: good[name] + 1 } }).length, 1, name);
+  const failing = { a: { ...good, failed: 1 } };
+  assert.deepEqual(missedFloors("puts", failing), []);
+  assert.match(missedFloors("slow-readers", failing).join("\n"), /^failed calls .*$/);
   const slow = { ...good, perSecond: good.perSecond / 2 };
   assert.equal(missedFloors("puts", { a: slow, b: good, release: good }).length, 2);
   assert.match(

@@ -74,6 +74,8 @@ async function measure(loads: readonly string[]): Promise<string[]> {
   process.on("SIGINT", () => interruption.abort());
   using folder = mkdtempDisposableSync(join(tmpdir(), "heavy-"));
   const tls = new Pki(folder.path);
+  // etcd's JSON API calls its own gRPC server with the server's certificate, which must therefore suit a client too.
+  tls.server = tls.write("server", tls.peer);
   console.log(
     toHead([sides.map((side) => options[side]).join(" / "), ...COLUMNS.map(([title]) => title)]),
   );

@@ -98,6 +98,8 @@ var heavyLoads = map[string]func() heavyLoad{
 		fillHeavy(10_000, 100, leased)
 		return repeatPuts(64, 10_000, 100, leased)
 	},
+	"slow-readers":   readSlowly,
+	"slow-uploads":   uploadSlowly,
 	"watchers":       followOneKey,
 	"resume":         resumeWatchers,
 	"connections":    func() heavyLoad { return repeatCalls(200, getOnNewConnection) },
