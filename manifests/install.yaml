@@ -3645,7 +3645,7 @@ spec:
                     - id
                   x-kubernetes-list-type: map
                 storeFormat:
-                  description: Highest version of the on-disk database format among the members. Every release of Quorate can read format 1. Format 2 is faster for large values, but early builds of 0.1.0 cannot read it, so check this field before a downgrade. Set only if every member reports its format.
+                  description: Highest version of the on-disk database format among the members. It is 2, unless all members are of release 0.5 and have kept format 1. Set only if every member reports its format.
                   format: int32
                   type: integer
                 targetVersion:

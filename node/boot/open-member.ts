@@ -246,9 +246,6 @@ async function openNew(attempt: Attempt): Promise<OpenedCore> {
   dataDir.dropUnfinished();
   // A member that joins has no list of members yet. It gets one with its first snapshot.
   const isNewCluster = members !== null;
-  // Store format 2 keeps large values in value files, and older releases cannot read it. Only a new cluster starts with that
-  // format. A member that joins may do so in the middle of an upgrade, and must be able to go back to the previous release.
-  if (isNewCluster && config.storeFormat !== "1") dataDir.writeStoreFormat(2);
   const data = await openLogAndStore(attempt, identity);
   if (isNewCluster) {
     data.machine.bootstrap(members, BOOTSTRAP_INDEX, BOOTSTRAP_TERM);
@@ -259,6 +256,7 @@ async function openNew(attempt: Attempt): Promise<OpenedCore> {
   const hardState = await alignLogWithStore(data.wal, data.hardState, data.machine);
   savePeers(dataDir, members ?? peers, identity.memberId);
   recordForceFlag(dataDir, options.force);
+  dataDir.writeStoreFormat(2);
   dataDir.writeIdentity(identity);
   await ensurePlaceholder(dataDir, logger);
   return { ...data, hardState, peers, rebuilt: false };
@@ -267,6 +265,8 @@ async function openNew(attempt: Attempt): Promise<OpenedCore> {
 async function openExisting(attempt: Attempt): Promise<OpenedCore> {
   const { options, dataDir } = attempt;
   if (options.isCommand !== true) await ensurePlaceholder(dataDir, options.logger);
+  // From here on, the store may get value files, so a release that cannot read them must reject the directory.
+  if (dataDir.readStoreFormat() !== 2) dataDir.writeStoreFormat(2);
   await forceIfAsked(options, dataDir);
   const identity = dataDir.readIdentity();
   // A member that finds its data damaged leaves this request for its next start.
@@ -378,14 +378,13 @@ export async function createMember(
   undo.move();
   await machine.close();
   await wal.close();
+  dataDir.writeStoreFormat(2);
   dataDir.writeIdentity(identity);
   return revision;
 }
 
-/** Opens a store of the data directory that `config` names, in the format that is recorded there. */
 async function openOwnStore({ config, logger }: OpenOptions, path: string): Promise<Backend> {
-  const format = new DataDir(config.dataDir, config.walDir).readStoreFormat();
-  return await openStore(path, { ...config, logger, usesValueFiles: format === 2 });
+  return await openStore(path, { ...config, logger });
 }
 
 /** Wraps `close` so that it ignores errors. After a failure, the failure itself is the error to report. */

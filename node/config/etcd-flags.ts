@@ -1,5 +1,5 @@
 /** Flags and keys that have no effect on a Quorate member. Nearly all are those of etcd 3.5, 3.6 and 3.7. */
-import { boolean, duration, type Flag, integer, text } from "../../src/process/flag.ts";
+import { boolean, choice, duration, type Flag, integer, text } from "../../src/process/flag.ts";
 
 // One flag of each type, without a default or a help text. The type decides which values are accepted.
 const [TEXT, INTEGER, DURATION] = [text(null, ""), integer(null, ""), duration(null, "")];
@@ -45,6 +45,7 @@ export const UNUSED_FLAGS = {
   ...ignored(DURATION, "discovery-keepalive-time", "discovery-keepalive-timeout"),
   // Flags of Quorate 0.5, which users have in unit files and in `server.extraArgs`.
   "network-threads": text("auto", ""),
+  "store-format": choice(["auto", "1", "2"], "auto", ""),
 };
 
 /** The flag that a user probably means by one of the `UNUSED_FLAGS`. */

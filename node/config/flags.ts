@@ -88,14 +88,6 @@ const MEMBER = {
   ),
   "strict-reconfig-check": owned(boolean(true, "reject membership changes that would lose the quorum"), "strictReconfigCheck"),
   "max-learners": owned(integer(1, "maximum number of learners in the cluster", { min: 0 }), "maxLearners"),
-  "store-format": free(
-    choice(
-      ["auto", "1", "2"],
-      "auto",
-      "format of the store: 1, which every release reads; 2, which is faster; or auto, which converts to 2 thirty minutes after an upgrade",
-    ),
-    "storeFormat",
-  ),
   "unsafe-no-fsync": owned(boolean(false, "do not sync writes to disk; data is lost if the machine stops")),
 };
 

@@ -70,7 +70,6 @@ import { type Accounts, openAccounts } from "../config/memory.ts";
 import { SnapshotTransfer } from "./snapshot-transfer.ts";
 import { StoreSpace } from "../storage/store-size.ts";
 import { neededProtocol } from "../consensus/entry-rules.ts";
-import { FormatKeeper } from "./store-format.ts";
 import { HeartbeatClock } from "./heartbeat-clock.ts";
 import { PeriodicTasks } from "./periodic-tasks.ts";
 import { EventRecord } from "../recorder/event-record.ts";
@@ -156,7 +155,6 @@ export class Member implements Replica {
     this.machine.store.sizeOf(key),
   );
   readonly prefixLimits: PrefixLimits = new PrefixLimits(this);
-  readonly storeFormat: FormatKeeper;
   readonly stats: MemberStats;
   readonly dataDir: DataDir;
   readonly origin: Origin;
@@ -226,7 +224,6 @@ export class Member implements Replica {
     this.peers = this.#buildPeerCalls();
     this.snapshots = new SnapshotTransfer(this, options.connect);
     this.space = new StoreSpace(() => this.#machine, config.quotaBytes);
-    this.storeFormat = new FormatKeeper(this);
     this.#selfRemoval = new SelfRemoval(this, options.onEnd);
     this.admission = new Admission(this, opened.recollection, options.dial, options.onFatal);
     this.links = this.#buildLinks();
@@ -341,7 +338,7 @@ export class Member implements Replica {
 
   /** The store format and the peer protocol that a release must support to run this member. */
   neededFormats(): Formats {
-    return { store: this.storeFormat.format, protocol: neededProtocol(this) };
+    return { store: 2, protocol: neededProtocol(this) };
   }
 
   leader(): MemberId {

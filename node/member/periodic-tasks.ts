@@ -6,6 +6,7 @@
  */
 import { encodeCompactionRequest } from "../../src/api/gen/kv.ts";
 import { isReadError } from "../../src/backend/level/errors.ts";
+import { ConversionControl } from "../../src/backend/migrations/conversion-control.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { WatchStore } from "../../src/mvcc/watch/watch-store.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
@@ -35,7 +36,6 @@ import { threadCpuMs } from "../runtime/thread-cpu.ts";
 import type { Authors } from "../recorder/authors.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
 import type { StateKeeper } from "./state-keeper.ts";
-import type { FormatKeeper } from "./store-format.ts";
 
 interface TaskContext extends DiskContext, TimeKeeperContext {
   /** Protects the cluster from members that have forgotten data. */
@@ -60,7 +60,6 @@ interface TaskContext extends DiskContext, TimeKeeperContext {
   readonly space: StoreSpace;
   /** Finds the state of this member and of its peers, such as impaired or behind. */
   readonly states: StateKeeper;
-  readonly storeFormat: FormatKeeper;
   /** Counts what fills the store. */
   readonly usage: Usage;
   readonly watch: WatchStore;
@@ -80,6 +79,7 @@ export class PeriodicTasks {
   readonly #clusterVersion: ClusterVersion;
   readonly #timeKeeper: TimeKeeper;
   readonly #diskWatch: DiskWatch;
+  readonly #conversion: ConversionControl;
   #lastHeartbeatAtMs = 0;
   /** The thread's total CPU time at the last heartbeat. */
   #lastCpuMs = 0;
@@ -98,14 +98,15 @@ export class PeriodicTasks {
     this.#clusterVersion = version;
     this.#timeKeeper = new TimeKeeper(context);
     this.#diskWatch = new DiskWatch(context);
+    const { config, dataDir, logger } = context;
+    this.#conversion = new ConversionControl(config.quotaBytes, dataDir.space, logger);
   }
 
   start(): void {
-    const { heartbeats, space, storeFormat } = this.#context;
+    const { heartbeats, space } = this.#context;
     this.#lastHeartbeatAtMs = performance.now();
     this.#lastCpuMs = threadCpuMs();
     this.#diskWatch.start();
-    storeFormat.tick(this.#lastHeartbeatAtMs);
     this.#context.prefixLimits.tick();
     heartbeats.start(() => this.#onHeartbeat());
     heartbeats.every(SECOND_MS, () => this.#everySecond());
@@ -160,8 +161,9 @@ export class PeriodicTasks {
   }
 
   #everySecond(): void {
-    const { links, authenticator, storeFormat } = this.#context;
-    storeFormat.tick(performance.now());
+    const { links, authenticator } = this.#context;
+    const { backend, buffer } = this.#context.machine;
+    this.#conversion.tick(backend.values, buffer);
     void this.#measureAndReclaimStore();
     this.#context.prefixLimits.tick();
     this.#context.usage.tick(performance.now());

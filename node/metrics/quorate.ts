@@ -263,10 +263,12 @@ function exposeStore(registry: Registry, member: Member): void {
   gauge(
     "store_format",
     "The store format that a release must read to open this member's data directory.",
-    () => member.storeFormat.format,
+    () => 2,
   );
-  gauge("store_converting", "1 while the store is being converted to another format.", () =>
-    member.storeFormat.isConverting ? 1 : 0,
+  gauge(
+    "store_converting",
+    "1 until all large values of a store in format 1 are in value files.",
+    () => (member.machine.backend.values.isConverted ? 0 : 1),
   );
   gauge("leases", "Current leases.", () => member.machine.lessor.size);
   gauge(

@@ -22,7 +22,7 @@ import type { CatchUps } from "../consensus/catch-ups.ts";
 import type { Recorder } from "../recorder/recorder.ts";
 import type { Usage } from "../recorder/usage.ts";
 import type { Writers } from "../recorder/writers.ts";
-import type { DataDir, StoreFormat } from "../storage/data-dir.ts";
+import type { DataDir } from "../storage/data-dir.ts";
 import type { Origin } from "../storage/origin.ts";
 import type { Authors } from "../recorder/authors.ts";
 import type { LogTimes } from "../recorder/log-times.ts";
@@ -83,7 +83,6 @@ export interface MaintenanceContext extends ClusterContext {
   readonly usage: Usage;
   readonly writers: Writers;
   readonly prefixLimits: PrefixLimits;
-  readonly storeFormat: { readonly format: StoreFormat };
   dbSize(): number;
 }
 

@@ -73,7 +73,7 @@ export class StoreSpace {
    * The bytes that count toward the quota. The result is never 0, which means "unknown" in responses. It is the larger of:
    *
    * - The size of the live records, which is the normal case. It is less than they take in etcd's file, and is the same on
-   *   every member, whether or not the member keeps large values in value files.
+   *   every member.
    * - The size of the files, minus an allowance for space that waits to be reclaimed. With a quota of 2 GiB, the allowance is
    *   also 2 GiB, so files of 4 GiB fill the quota even if they have few live records.
    */

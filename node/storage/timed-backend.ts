@@ -95,8 +95,8 @@ export class TimedBackend implements Backend {
   }
 
   async tidy(): Promise<void> {
-    // Tidying frees space in value files, and converts the store between the formats with and without value files. Only the
-    // conversion rewrites LevelDB's tables. So once it is complete (`isConverted`), tidying need not wait for open views.
+    // Tidying frees space in value files, and converts an old store. Only the conversion rewrites LevelDB's tables. So once it is
+    // complete, tidying need not wait for open views.
     await this.#inner.tidy(async () => {
       await (this.values.isConverted
         ? this.#space?.roomFor("commit")

@@ -6,8 +6,8 @@
  * followed by a CRC, and a row is a record's key with its value. The bucket `keys` has a record for each revision, which is
  * identified by `main` and `sub` as in etcd.
  *
- * There are two store formats. In format 1, LevelDB holds all records whole. In format 2, large records are kept in value files,
- * and LevelDB holds only a short summary of each. A conversion moves the stored records from one format to the other.
+ * Large records are kept in value files, and LevelDB holds only a short summary of each. In a store that an earlier release
+ * wrote, LevelDB may also hold large records whole, until a conversion has moved them (`migrations/conversion.ts`).
  *
  * So there are two layers. `Records` is LevelDB alone, and `Backend` adds the value files (`Values`) on top of it. Most of their
  * methods are the same, and are declared in `CommonMethods`. A view of either layer shows the records as of one moment.
@@ -60,22 +60,13 @@ export interface ValueRead {
   readonly at: number;
 }
 
-/** The large records, which store format 2 keeps in value files. Reads throw "corruption" if a record is damaged. */
+/** The large records, which are kept in value files. Reads throw "corruption" if a record is damaged. */
 export interface Values {
-  /**
-   * The setting for new large records: whether they go to value files. It may be changed at any time, and `Backend.tidy` then
-   * converts the old ones.
-   */
-  usesValueFiles: boolean;
-  /**
-   * Whether a value file may exist, whatever the setting. If this and `usesValueFiles` are both false, the store is durably in
-   * format 1.
-   */
-  readonly mayHaveFiles: boolean;
-  /** Whether the conversion is complete, so that all stored records match the setting of `usesValueFiles`. */
+  /** Whether all large records are in value files, so that LevelDB holds none whole. */
   readonly isConverted: boolean;
   /**
-   * Pauses or resumes moving stored records to value files, where they take more space. Dead space in files is still reclaimed.
+   * Pauses or resumes moving whole records to value files, where they take more space. A store opens with the conversion paused,
+   * so that only a caller that has checked the room starts it.
    */
   pauseConversion(isPaused: boolean): void;
   /** Returns the payload size of a committed put that is in a value file, or -1 for any other put. Does not read the disk. */
@@ -101,12 +92,8 @@ export interface Backend extends CommonMethods<BackendView> {
   onDiskFull?(wait: () => Promise<boolean>): void;
   readonly values: Values;
   /**
-   * Frees the space of deleted records in value files where that is worth it, and converts records as `values.usesValueFiles`
-   * says. A file that cannot be read is skipped for a while, and its error is thrown after the other files are done.
-   *
-   * `pause` is awaited before each step. During a conversion back to format 1, it must wait until the views that were opened
-   * before it are closed. That conversion overwrites the summaries in LevelDB with whole records. It cannot finish until LevelDB
-   * has dropped the summaries, and LevelDB keeps whatever an open view can see.
+   * Frees the space of deleted records in value files where that is worth it, and continues the conversion. A file that cannot be
+   * read is skipped for a while, and its error is thrown after the other files are done. `pause` is awaited before each step.
    */
   tidy(pause?: () => Promise<void>): Promise<void>;
 }

@@ -1,8 +1,7 @@
 /**
  * The store of a member: LevelDB (`records`) for small records, and value files for large ones. For each record in a value file,
- * LevelDB holds a short summary. A store in the older format 1 has no value files, and LevelDB holds its large records whole. The
- * `Tidier` converts a store between the formats while it is in use, and frees space in value files. `backend.ts` describes the
- * methods, and DESIGN.md explains the design.
+ * LevelDB holds a short summary. The `Tidier` frees space in value files, and runs the `Conversion` of an old store.
+ * `backend.ts` describes the methods, and DESIGN.md explains the design.
  */
 import { readdir } from "node:fs/promises";
 
@@ -22,6 +21,7 @@ import {
 } from "./backend.ts";
 import type { Bucket } from "./buckets.ts";
 import { isReadError, withStorageErrors } from "./level/errors.ts";
+import { Conversion, SEPARATED } from "./migrations/conversion.ts";
 import { CRC_BYTES, requiredPayload } from "./record.ts";
 import { positionOf } from "./values/file-index.ts";
 import { FILE_BYTES, placeOf, type ValueFiles } from "./values/files.ts";
@@ -29,14 +29,12 @@ import { ValueReader } from "./values/reader.ts";
 import { newestRevision, recoverFiles } from "./values/recover.ts";
 import type { StoreParts } from "./values/rewrite.ts";
 import { isPutKey, summaryOf } from "./values/summary.ts";
-import { type Effort, SEPARATED, Tidier } from "./values/tidy.ts";
+import { type Effort, Tidier } from "./values/tidy.ts";
 import { verifyValues } from "./values/verify.ts";
 import { ValueView } from "./values/view.ts";
 import { ValueWriter } from "./values/writer.ts";
 
 export interface ValueOptions {
-  /** See `Values.usesValueFiles`. False by default. */
-  readonly usesValueFiles?: boolean;
   readonly valueFileBytes?: number;
   /** Whether the store is new, and is discarded after a crash before its first flush. Until then, no write waits for a sync. */
   readonly isDraft?: boolean;
@@ -49,6 +47,7 @@ export class ValueBackend implements Backend, Values {
   readonly #files: ValueFiles;
   readonly #writer: ValueWriter;
   readonly #reader: ValueReader;
+  readonly #conversion: Conversion;
   readonly #tidier: Tidier;
   readonly #tidying = new TaskQueue();
   /** Aborted by `close`. */
@@ -60,19 +59,19 @@ export class ValueBackend implements Backend, Values {
   static async open(
     directory: string,
     records: Records,
-    { usesValueFiles = false, valueFileBytes = FILE_BYTES, isDraft = false }: ValueOptions = {},
+    { valueFileBytes = FILE_BYTES, isDraft = false }: ValueOptions = {},
   ): Promise<ValueBackend> {
     try {
       return await withStorageErrors(`open the value files in ${directory}`, async () => {
-        // In two cases, the tidier need not search LevelDB for large records to move to value files: the marker file SEPARATED
+        // In two cases, the conversion need not search LevelDB for large records: the marker file SEPARATED
         // says that there are none, or the store has no revisions.
         const hasSeparatedFile = (await readdir(directory)).includes(SEPARATED);
         const isEmpty = (await newestRevision(records)).main < 0;
         const files = await recoverFiles(directory, records, valueFileBytes);
         files.isDraft = isDraft;
-        const writer = new ValueWriter(files, records, usesValueFiles);
-        const parts = { files, records, writer, reader: new ValueReader(files, records) };
-        return new ValueBackend(parts, new Tidier(parts, { hasSeparatedFile, isEmpty }));
+        const writer = new ValueWriter(files, records);
+        const parts = { files, records, writer, reader: new ValueReader(files) };
+        return new ValueBackend(parts, new Conversion(parts, { hasSeparatedFile, isEmpty }));
       });
     } catch (error) {
       await records.close();
@@ -80,34 +79,23 @@ export class ValueBackend implements Backend, Values {
     }
   }
 
-  private constructor(parts: StoreParts, tidier: Tidier) {
+  private constructor(parts: StoreParts, conversion: Conversion) {
     const { files, records, reader, writer } = parts;
     this.#parts = parts;
     this.#records = records;
     this.#files = files;
     this.#writer = writer;
     this.#reader = reader;
-    this.#tidier = tidier;
-  }
-
-  get usesValueFiles(): boolean {
-    return this.#writer.usesValueFiles;
-  }
-
-  set usesValueFiles(usesValueFiles: boolean) {
-    this.#writer.usesValueFiles = usesValueFiles;
+    this.#conversion = conversion;
+    this.#tidier = new Tidier(parts, conversion);
   }
 
   pauseConversion(isPaused: boolean): void {
-    this.#tidier.isPaused = isPaused;
-  }
-
-  get mayHaveFiles(): boolean {
-    return this.#files.isUsed || this.#tidier.isWorking;
+    this.#conversion.isPaused = isPaused;
   }
 
   get isConverted(): boolean {
-    return this.#tidier.isConverted;
+    return this.#conversion.isComplete;
   }
 
   sizeOf(main: number, sub: number): number {
@@ -162,11 +150,10 @@ export class ValueBackend implements Backend, Values {
   }
 
   async getImmutable(keys: PackedKeys): Promise<readonly Uint8Array[]> {
-    // The records that are in value files are read from there, and the rest from LevelDB. Unless `mayHaveFiles`, no such file
-    // exists.
+    // The records that are in value files are read from there, and the rest from LevelDB.
     const found = Array.from<Uint8Array | undefined>({ length: keys.count });
     const reads: ValueRead[] = [];
-    for (let at = 0; at < keys.count && this.mayHaveFiles; at++) {
+    for (let at = 0; at < keys.count && this.#files.all.length > 0; at++) {
       const position = positionOf(keyAt(keys, at));
       const size = this.sizeOf(position.main, position.sub);
       const isInValueFile = size >= 0;
@@ -289,7 +276,7 @@ export class ValueBackend implements Backend, Values {
    * not exhaust the quota.
    */
   async fileBytes(): Promise<number> {
-    const inLevel = (await this.#records.fileBytes()) - this.#tidier.duplicateBytes;
+    const inLevel = (await this.#records.fileBytes()) - this.#conversion.duplicateBytes;
     return Math.max(0, inLevel) + this.#files.bytes;
   }
 

@@ -231,7 +231,7 @@ export async function loadPrevious(
   changes: readonly Change<EventRecord>[],
 ): Promise<readonly Uint8Array[]> {
   const { index, backend } = core;
-  const areValuesSmall = backend.values.usesValueFiles && backend.values.isConverted;
+  const areValuesSmall = backend.values.isConverted;
   const mains: number[] = [];
   const subs: number[] = [];
   let bytes = 0;

@@ -209,7 +209,7 @@ function* unsizedRecords(index: TreeIndex, from: Key, end: Key): Generator<Unsiz
 
 /** The size to assume for a value in LevelDB that has not been read yet. */
 export function assumedValueBytesOf({ values }: Pick<Backend, "values">): number {
-  return values.usesValueFiles && values.isConverted ? LARGE_VALUE_BYTES : UNBOUNDED_VALUE_BYTES;
+  return values.isConverted ? LARGE_VALUE_BYTES : UNBOUNDED_VALUE_BYTES;
 }
 
 /** Adds the sizes of a slice of `records` to the index. Returns false if no records were left. */

@@ -230,12 +230,12 @@ export class RowCollector implements RowTarget {
   }
 
   /**
-   * Loads some of the missing rows as separate records. `places` are indexes into the arrays of `missing`. In store format 1, a
-   * record can have any size. So a load then has few rows, and fewer still if the load before it had a large one.
+   * Loads some of the missing rows as separate records. `places` are indexes into the arrays of `missing`. Until an old store is
+   * converted, a record can have any size. So a load then has few rows, and fewer still if the load before it had a large one.
    */
   async #loadEach(missing: MissingRows, places: readonly number[]): Promise<void> {
     const { values } = this.#core.backend;
-    if (values.usesValueFiles && values.isConverted) {
+    if (values.isConverted) {
       await this.#loadAtOnce(missing, places);
       return;
     }

@@ -120,8 +120,7 @@ export class WriteTxn {
     core.index.noteSizeOfLastChange(record.length);
     for (const tracker of core.sizeTrackers) tracker.onWrite(key, record.length - bytesBefore);
     // The index does not cache a record whose value goes to a value file, since the page cache already caches those files.
-    const goesToValueFile = value.length >= LARGE_VALUE_BYTES && core.backend.values.usesValueFiles;
-    if (goesToValueFile) core.index.uncacheLast();
+    if (value.length >= LARGE_VALUE_BYTES) core.index.uncacheLast();
     else core.index.cacheLast(record);
     this.#list(new StoredChange({ key, main, sub }, record, previous, core.buffer.appliedIndex));
     this.#advanceHead();

@@ -1,20 +1,21 @@
 /**
- * A store that a release without value files wrote goes to format 2 and back while it serves.
- * `FORMAT_KILLS=50 FORMAT_KEYS=20000` kills the member more often, and in a longer conversion.
+ * A store in format 1 is converted while it serves, and members of 0.5.0 work with the result. `FORMAT_KILLS=50` kills the member
+ * more often.
  */
 import assert from "node:assert/strict";
-import { createHash, randomBytes } from "node:crypto";
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
 import { Client } from "../../src/client/client.ts";
 import { offlineHash, quorate } from "../released/programs.ts";
-import { FORMAT_1_RELEASES } from "../support/releases.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
+import { storeOf } from "../support/damage.ts";
+import { type History, KEYS, unpackFormat1 } from "../support/format-1-store.ts";
 import { assertFormat1, awaitFormat, recordedFormat, valueFiles } from "../support/store-format.ts";
-import { run, until } from "../support/tools.ts";
+import { until } from "../support/tools.ts";
 import {
   NO_RELEASED_BUILD,
   type ReleasedBuild,
@@ -23,24 +24,36 @@ import {
 import { PATIENT } from "../support/patient.ts";
 
 const KILLS = Number(process.env["FORMAT_KILLS"] ?? 2);
-const KEYS = Number(process.env["FORMAT_KEYS"] ?? 3_000);
+const KILLER = join(import.meta.dirname, "kill-at-value-file-preload.ts");
 const CALLERS = 50;
 const KILL_AFTER_MS_MAX = 200;
 /** Requests time out after two election timeouts, and a member alone elects itself at once. */
 const PATIENT_MEMBER = "--election-timeout=30000";
 const CURRENT = commandOf("quorate");
 
-/** A member alone, and what it has acknowledged. */
-class Subject {
+/** A member alone that begins with the recorded store in format 1, and what it has acknowledged. */
+class Subject implements AsyncDisposable {
   readonly cluster: Cluster;
   readonly random: Prng = new Prng(30);
-  readonly #values = new Map<string, Buffer>();
+  readonly #values: Map<string, Buffer>;
   readonly member: Member;
-  history = { hash: 0, hashRevision: 0 };
+  history: History;
 
-  constructor(cluster: Cluster) {
+  static async create(): Promise<Subject> {
+    return new Subject(await Cluster.prepare({ product: "quorate", members: 1 }));
+  }
+
+  private constructor(cluster: Cluster) {
     this.cluster = cluster;
     this.member = cluster.member(0);
+    const { values, history } = unpackFormat1(this.member);
+    this.#values = values;
+    this.history = history;
+    assertFormat1(this.member.dataDir);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.cluster.stop();
   }
 
   /** Stops the member if it runs, and starts it with `command`. */
@@ -67,20 +80,6 @@ class Subject {
     }
   }
 
-  /** Leaves a compacted part, overwritten values and deletions in the history. */
-  async fill(client: Client): Promise<void> {
-    await this.write(client, KEYS / 2);
-    const { revision } = await client.kv.delete({ prefix: "k1" });
-    for (const key of this.#values.keys()) if (key.startsWith("k1")) this.#values.delete(key);
-    await this.write(client, KEYS / 2);
-    await client.kv.compact(revision - 1, { physical: true });
-    await this.noteHash(client);
-  }
-
-  async noteHash(client: Client): Promise<void> {
-    this.history = await client.maintenance.hashKv();
-  }
-
   async assertIntact(client: Client): Promise<void> {
     const { hash } = await client.maintenance.hashKv({ revision: this.history.hashRevision });
     assert.equal(hash, this.history.hash);
@@ -91,111 +90,143 @@ class Subject {
     assert.deepEqual([rows.length, wrong.length], [this.#values.size, 0]);
   }
 
-  /** Kills the member soon after its value files have changed, again and again. Then lets it finish. */
-  async convert(format: number): Promise<void> {
+  /** Kills the member soon after its value files have changed. */
+  async killSoon(): Promise<void> {
     const { dataDir, clientUrl } = this.member;
-    for (let kill = 0; kill < KILLS; kill++) {
-      await using client = await this.start(CURRENT, `--store-format=${format}`);
-      const files = valueFiles(dataDir).join();
-      let isConverted = false;
-      void awaitFormat(clientUrl, format).then(
-        () => (isConverted = true),
-        () => {},
-      );
-      await this.write(client, CALLERS);
-      await until("a change", 1e5, () => isConverted || valueFiles(dataDir).join() !== files);
-      await sleep(this.random.between(0, KILL_AFTER_MS_MAX));
-      await this.member.stop("SIGKILL");
-      if (recordedFormat(dataDir) === 1) assertFormat1(dataDir);
-    }
-    await using client = await this.start(CURRENT, `--store-format=${format}`);
+    await using client = await this.start(CURRENT);
+    await this.write(client, CALLERS);
+    const files = valueFiles(dataDir).join();
+    let isConverted = false;
+    void awaitFormat(clientUrl, 2).then(
+      () => (isConverted = true),
+      () => {},
+    );
+    await until("a change", 1e5, () => isConverted || valueFiles(dataDir).join() !== files);
+    await sleep(this.random.between(0, KILL_AFTER_MS_MAX));
+    await this.member.stop("SIGKILL");
+  }
+
+  /** Runs `command` until it has converted two value files, in either direction, and is killed. */
+  async killHalfway(command: readonly string[], ...flags: readonly string[]): Promise<void> {
+    const { member, cluster } = this;
+    member.command = ["env", `NODE_OPTIONS=--import=${KILLER}`, ...command];
+    member.start(cluster.initialCluster, "new", [PATIENT_MEMBER, ...flags]);
+    await until("the member is killed", 1e5, () => !member.running);
+    const isSeparated = existsSync(join(storeOf(member.dataDir), "SEPARATED"));
+    assert.ok(!isSeparated && valueFiles(member.dataDir).length > 0, member.logTail());
+    assert.equal(recordedFormat(member.dataDir), 2);
+  }
+
+  /** Lets `command` complete the conversion to `format`, and checks the data before and after it. */
+  async convert(
+    format: number,
+    command: readonly string[],
+    ...flags: readonly string[]
+  ): Promise<void> {
+    await using client = await this.start(command, ...flags);
     await this.assertIntact(client);
-    await awaitFormat(clientUrl, format);
+    await this.write(client, CALLERS);
+    await awaitFormat(this.member.clientUrl, format);
     await this.assertIntact(client);
-    await this.noteHash(client);
+    this.history = await client.maintenance.hashKv();
     await this.member.stop("SIGTERM");
   }
 }
 
-/** The time of the last change of everything below `folder`, and the content of each file. */
-function fingerprint(folder: string): unknown {
-  return readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => {
-    const path = join(folder, name);
-    const found = statSync(path);
-    const content = found.isFile() ? createHash("sha1").update(readFileSync(path)).digest() : null;
-    return [name, found.mtimeMs, content];
+describe("a recorded store in format 1", () => {
+  it("is converted, although the member is killed meanwhile, and its flag says 1", async () => {
+    await using subject = await Subject.create();
+    for (let kill = 0; kill < KILLS; kill++) await subject.killSoon();
+    await subject.convert(2, CURRENT, "--store-format=1");
+    assert.ok(valueFiles(subject.member.dataDir).length > 2);
+    assert.ok(subject.member.hasLogged(/--store-format is accepted, but has no effect/));
   });
-}
 
-describe(
-  "a store with large values that a release without value files wrote",
-  { skip: NO_RELEASED_BUILD },
-  () => {
-    let builds: readonly ReleasedBuild[] = [];
-    let last: readonly string[] = [];
-    let subject: Subject;
+  it("is not converted by offline commands, and keeps its data in a copy and in a forced cluster", async () => {
+    await using subject = await Subject.create();
+    const { dataDir } = subject.member;
+    const copy = `${dataDir}-copy`;
+    await quorate("snapshot", "restore", dataDir, `--data-dir=${copy}`, "--keep-revision");
+    assertFormat1(dataDir);
+    await quorate("ctl", "defrag", `--data-dir=${copy}`);
+    assert.deepEqual([recordedFormat(copy), valueFiles(copy)], [2, []]);
+    assert.equal(await offlineHash("--data-dir", copy), subject.history.hash);
+    await subject.convert(2, CURRENT, "--force-new-cluster");
+  });
+});
 
-    before(async () => {
-      builds = FORMAT_1_RELEASES.map((release) => unpackReleasedBuild(release));
-      last = builds.at(-1)?.command ?? [];
-      subject = new Subject(await Cluster.prepare({ product: "quorate", members: 1 }));
-      await using client = await subject.start(last);
-      await subject.fill(client);
-    });
-    after(async () => {
-      await subject.cluster.stop();
-      for (const build of builds) build.remove();
-    });
+describe("0.5.0 and this release", { skip: NO_RELEASED_BUILD }, () => {
+  let released: ReleasedBuild;
+  before(() => (released = unpackReleasedBuild("f4af8784")));
+  after(() => released.remove());
 
-    it("keeps format 1 right after the upgrade", async () => {
-      await using client = await subject.start(CURRENT);
-      await subject.write(client, CALLERS);
-      await subject.assertIntact(client);
-      await subject.member.stop("SIGTERM");
-      assertFormat1(subject.member.dataDir);
-    });
+  it("each serve a store that the other has left in the middle of a conversion", async () => {
+    await using subject = await Subject.create();
+    await subject.killHalfway(CURRENT);
+    await subject.convert(2, released.command);
+    await subject.killHalfway(released.command, "--store-format=1");
+    await subject.convert(2, CURRENT);
+    await subject.convert(1, released.command, "--store-format=1");
+    assertFormat1(subject.member.dataDir);
+  });
 
-    it("is converted to format 2, although the member is killed meanwhile", async () => {
-      await subject.convert(2);
-      assert.notDeepEqual(valueFiles(subject.member.dataDir), []);
-    });
-
-    it("is then rejected by each such release, which changes no file", async () => {
-      const { dataDir, clientUrl, peerUrl } = subject.member;
-      const urls = [`--listen-peer-urls=${peerUrl}`, `--listen-client-urls=${clientUrl}`];
-      const serve = [`--data-dir=${dataDir}`, ...urls, `--advertise-client-urls=${clientUrl}`];
-      const commands = builds.flatMap(({ command }) => [
-        [...command, ...serve, "--corruption-repair"],
-        [...command, "hashkv", `--data-dir=${dataDir}`],
-      ]);
-      commands.push([...last, "snapshot", "restore", dataDir, `--data-dir=${dataDir}-old`]);
-      const files = fingerprint(dataDir);
-      for (const command of commands) {
-        const { code, stdout, stderr } = await run(command, PATIENT);
-        assert.match(stdout + stderr, /FORMAT (has|names) store format 2/);
-        assert.notEqual(code, 0);
+  it("send each other snapshots, although 0.5.0 keeps format 1", async () => {
+    const inFormat1 = [...released.command, "--store-format=1"];
+    for (const [sender, receiver] of [
+      [inFormat1, CURRENT],
+      [CURRENT, inFormat1],
+    ] as const) {
+      await using cluster = await Cluster.start({
+        product: "quorate",
+        members: 1,
+        command: sender,
+        flags: [PATIENT_MEMBER],
+      });
+      await using client = new Client({ endpoints: [cluster.member(0).endpoint], ...PATIENT });
+      const values = Array.from({ length: 50 }, () => randomBytes(4_000));
+      await Promise.all(values.map((value, at) => client.kv.put(`k${100 + at}`, value)));
+      const joined = await cluster.prepareMember();
+      joined.command = receiver;
+      await client.cluster.add([joined.peerUrl], { learner: true });
+      cluster.join(joined);
+      const here = { endpoint: joined.endpoint, serializable: true };
+      await until("the new member has the data", PATIENT.timeoutMs, async () => {
+        const found = await client.kv.get("k100", { ...here, timeoutMs: 1_000 }).catch(() => null);
+        return found !== null;
+      });
+      const { rows } = await client.kv.range({ prefix: "k" }, here);
+      assert.deepEqual(
+        rows.map(({ value }) => Buffer.from(value)),
+        values,
+      );
+      if (receiver === inFormat1) assertFormat1(joined.dataDir);
+      else {
+        assert.deepEqual(
+          [recordedFormat(joined.dataDir), valueFiles(joined.dataDir).length],
+          [2, 1],
+        );
+        assert.ok(!joined.hasLogged(/converting the store/));
       }
-      assert.deepEqual(fingerprint(dataDir), files);
-    });
+    }
+  });
+});
 
-    it("keeps format 2 in a copy, and in a forced cluster", async () => {
-      const { dataDir } = subject.member;
-      const copy = `${dataDir}-copy`;
-      await quorate("snapshot", "restore", dataDir, `--data-dir=${copy}`, "--keep-revision");
-      assert.equal(recordedFormat(copy), 2);
-      assert.equal(await offlineHash("--data-dir", copy), subject.history.hash);
-      await using client = await subject.start(CURRENT, "--force-new-cluster");
-      assert.equal(recordedFormat(dataDir), 2);
-      await subject.assertIntact(client);
+it("a downgrade lowers the storage version, and leaves the store in format 2", async () => {
+  await using cluster = await Cluster.start({
+    product: "quorate",
+    members: 1,
+    flags: [PATIENT_MEMBER],
+  });
+  const { endpoint, dataDir } = cluster.member(0);
+  await using client = new Client({ endpoints: [endpoint], ...PATIENT });
+  const awaitVersion = (version: string): Promise<unknown> =>
+    until(`the storage version is ${version}`, PATIENT.timeoutMs, async () => {
+      return (await client.maintenance.status()).storageVersion === version;
     });
-
-    it("is converted back, although the member is killed meanwhile, and the release serves it", async () => {
-      await subject.convert(1);
-      assertFormat1(subject.member.dataDir);
-      assert.match(subject.member.logTail(), /"format":1,.*converted the store/);
-      await using client = await subject.start(last);
-      await subject.assertIntact(client);
-      await subject.write(client, CALLERS);
-    });
-  },
-);
+  await awaitVersion("3.7.0");
+  await client.kv.put("k", randomBytes(4_000));
+  await client.maintenance.downgrade("enable", "3.6");
+  await awaitVersion("3.6.0");
+  await client.maintenance.defragment();
+  assert.deepEqual([recordedFormat(dataDir), valueFiles(dataDir).length], [2, 1]);
+});

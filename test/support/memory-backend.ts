@@ -29,9 +29,7 @@ export interface MemoryBackendOptions {
 export class MemoryBackend implements Backend {
   /** It has no value files. Tests put a `ValueBackend` above it for those. */
   readonly values = {
-    usesValueFiles: false,
-    mayHaveFiles: false,
-    isConverted: true,
+    isConverted: false,
     pauseConversion: () => {},
     sizeOf: () => -1,
   };

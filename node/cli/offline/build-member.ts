@@ -6,13 +6,7 @@ import { silentLogger } from "../../../src/base/ports.ts";
 import type { Bootstrap } from "../../boot/bootstrap.ts";
 import type { Config } from "../../config/config.ts";
 import { asOwner } from "../../storage/as-owner.ts";
-import {
-  DataDir,
-  entriesOf,
-  type Identity,
-  mayBeData,
-  type StoreFormat,
-} from "../../storage/data-dir.ts";
+import { DataDir, entriesOf, type Identity, mayBeData } from "../../storage/data-dir.ts";
 import { explainFullDisk } from "../../storage/disk-error.ts";
 import { markOriginal } from "../../storage/origin.ts";
 import { writePlaceholder } from "../../storage/placeholder.ts";
@@ -30,8 +24,6 @@ import type { Raise } from "./restore-revision.ts";
 export interface MemberSource {
   /** The IDs of the new cluster and its members are derived from this. Sources with different data have different digests. */
   readonly digest: Buffer;
-  /** The format in which `fill` writes the store. Format 1 keeps all records in LevelDB, and format 2 also has value files. */
-  readonly storeFormat: StoreFormat;
   /** Prepares for a `fill` by another user, who may be unable to open the source's files, or those of this program. */
   prepareForOtherUser?(): Promise<void>;
   /** Fills the empty store in `path` with the old cluster's data. */
@@ -85,7 +77,6 @@ async function build(
     try {
       if (interruptedWalDir !== null) dataDir.dropUnfinished();
       beginRestore(dataDir);
-      dataDir.writeStoreFormat(source.storeFormat);
       const old = await source.fill(dataDir.storePath());
       const { bootstrap, raise } = planCluster(old);
       const cluster = { members: bootstrap.members ?? [], raise };

@@ -13,7 +13,7 @@ import { copyStore } from "../../boot/copy-aside.ts";
 import { openStateMachine, takeLock } from "../../boot/open-member.ts";
 import type { Config } from "../../config/config.ts";
 import { asOwner } from "../../storage/as-owner.ts";
-import { DataDir, type Identity, type StoreFormat } from "../../storage/data-dir.ts";
+import { DataDir, type Identity } from "../../storage/data-dir.ts";
 import { refuseOutvotedStore } from "../../storage/discard-store.ts";
 import { ReadOnlyLog } from "../../storage/read-only-log.ts";
 import { replayWholeLog } from "../../storage/replay-log.ts";
@@ -26,7 +26,6 @@ import { quietOptions } from "../../boot/quiet-options.ts";
 export class DirectorySource implements MemberSource {
   /** Identifies the source's data. The IDs of the new cluster and its member are derived from it. */
   readonly digest: Buffer;
-  readonly storeFormat: StoreFormat;
   readonly #dataDir: DataDir;
   readonly #identity: Identity;
   readonly #log: ReadOnlyLog;
@@ -64,7 +63,6 @@ export class DirectorySource implements MemberSource {
     unlock: () => Promise<void>,
   ) {
     this.#dataDir = dataDir;
-    this.storeFormat = dataDir.readStoreFormat();
     this.#identity = dataDir.readIdentity();
     this.#log = new ReadOnlyLog(dataDir.wal, this.#identity);
     this.#io = io;

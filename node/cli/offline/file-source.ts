@@ -1,7 +1,6 @@
 /** Checks a snapshot file and copies its records into a new store, for `quorate snapshot restore` and `snapshot extract`. */
 import { openStore } from "../../../src/backend/open-store.ts";
 import type { Config } from "../../config/config.ts";
-import type { StoreFormat } from "../../storage/data-dir.ts";
 import { BOOTSTRAP_INDEX, BOOTSTRAP_TERM } from "../../boot/open-member.ts";
 import { recordsForFollowing } from "../../etcd-database/following.ts";
 import type {
@@ -53,7 +52,6 @@ export async function openChecked(
 /** Reads the file once, and checks it meanwhile. If it is damaged, the caller deletes what was written. */
 export class FileSource implements MemberSource {
   readonly digest: Buffer;
-  readonly storeFormat: StoreFormat;
   readonly #file: SnapshotFile;
   readonly #options: FileSourceOptions;
   #needsCheck: boolean;
@@ -75,7 +73,6 @@ export class FileSource implements MemberSource {
     this.#options = options;
     this.#needsCheck = !options.skipHashCheck;
     this.digest = digest;
-    this.storeFormat = formatOfNewStore(options.config);
   }
 
   /** Compares the checksum now, because the thread for that loads its script when it starts. */
@@ -85,10 +82,10 @@ export class FileSource implements MemberSource {
   }
 
   async fill(path: string): Promise<OldCluster> {
-    const { config, follow, io } = this.#options;
+    const { follow, io } = this.#options;
     // The store ends just before a new cluster's first entry, so that the log begins as it does without a restore.
     const [index, term] = [BOOTSTRAP_INDEX - 1, BOOTSTRAP_TERM - 1];
-    await using store = await openNewStore(path, config);
+    await using store = await openNewStore(path);
     const copy = (database: EtcdFile): Promise<EtcdFacts> =>
       copyRecords(database, store, io, (reading) =>
         follow === null ? reading.records() : recordsForFollowing(reading, follow),
@@ -106,14 +103,8 @@ export class FileSource implements MemberSource {
   }
 }
 
-/** A restore begins a new cluster, which has format 2 from the start, like one that begins empty. */
-export function formatOfNewStore({ storeFormat }: Config): StoreFormat {
-  return storeFormat === "1" ? 1 : 2;
-}
-
-export async function openNewStore(path: string, config: Config): Promise<StoreWriter> {
-  const usesValueFiles = formatOfNewStore(config) === 2;
-  return new StoreWriter(await openStore(path, { usesValueFiles, isDraft: true }));
+export async function openNewStore(path: string): Promise<StoreWriter> {
+  return new StoreWriter(await openStore(path, { isDraft: true }));
 }
 
 /** Copies the records that `prepare` returns into the store. By default, those are all records except the snapshot's members. */

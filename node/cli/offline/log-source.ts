@@ -25,15 +25,8 @@ import { usageError } from "./command.ts";
 import { ArchivedLog } from "./archived-log.ts";
 import type { MemberSource } from "./build-member.ts";
 import type { OldCluster } from "./new-cluster.ts";
-import {
-  type CheckedFile,
-  copyRecords,
-  formatOfNewStore,
-  openChecked,
-  openNewStore,
-} from "./file-source.ts";
+import { type CheckedFile, copyRecords, openChecked, openNewStore } from "./file-source.ts";
 import { quietOptions } from "../../boot/quiet-options.ts";
-import type { StoreFormat } from "../../storage/data-dir.ts";
 
 export interface LogSourceOptions {
   /** The folder with the archived log. */
@@ -57,7 +50,6 @@ export interface ReplayObserver {
 export class LogSource implements MemberSource {
   /** Identifies the restored data. The IDs of the new cluster and its members are derived from it. */
   readonly digest: Buffer;
-  readonly storeFormat: StoreFormat;
   readonly #base: CheckedFile;
   readonly #log: ArchivedLog;
   readonly #options: LogSourceOptions;
@@ -87,7 +79,6 @@ export class LogSource implements MemberSource {
   private constructor(base: CheckedFile, log: ArchivedLog, options: LogSourceOptions) {
     this.#base = base;
     this.#log = log;
-    this.storeFormat = formatOfNewStore(options.config);
     this.#options = options;
     this.digest = createHash("sha256").update(base.digest).update(log.digest).digest();
   }
@@ -117,7 +108,7 @@ export class LogSource implements MemberSource {
   /** Writes the snapshot to the store unchanged, so that the log has the same effects here as on the original member. */
   async #writeBase(path: string): Promise<void> {
     const { file, facts } = this.#base;
-    await using store = await openNewStore(path, this.#options.config);
+    await using store = await openNewStore(path);
     await file.use((database) => copyRecords(database, store, this.#options.io));
     if (facts.clusterVersion !== "")
       store.add(

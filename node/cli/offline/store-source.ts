@@ -11,7 +11,7 @@ import { copyStore } from "../../boot/copy-aside.ts";
 import { openStateMachine } from "../../boot/open-member.ts";
 import { quietOptions } from "../../boot/quiet-options.ts";
 import type { Config } from "../../config/config.ts";
-import { DataDir, type StoreFormat } from "../../storage/data-dir.ts";
+import { DataDir } from "../../storage/data-dir.ts";
 import type { MemberSource } from "./build-member.ts";
 import { requireSingleMember } from "./directory-source.ts";
 import type { OldCluster } from "./new-cluster.ts";
@@ -33,7 +33,6 @@ function refuseStoreInUse(path: string): void {
 
 export class StoreSource implements MemberSource {
   readonly digest: Buffer;
-  readonly storeFormat: StoreFormat;
   readonly #path: string;
   readonly #config: Config;
 
@@ -44,7 +43,6 @@ export class StoreSource implements MemberSource {
     this.#path = path;
     this.#config = config;
     const names = readdirSync(path).toSorted();
-    this.storeFormat = names.some((name) => name.endsWith(".values")) ? 2 : 1;
     // LevelDB's manifest describes every table, and ORIGIN has a random ID.
     const hash = createHash("sha256");
     for (const name of names.filter((each) => /^(?:MANIFEST-\d+|ORIGIN)$/.test(each)))

@@ -1,7 +1,4 @@
-/**
- * Maintenance.Downgrade: announces a downgrade of the cluster by one minor version, or cancels it. It lowers the cluster
- * version, and members convert their stores to the format that the older release reads (node/member/store-format.ts).
- */
+/** Maintenance.Downgrade: announces a downgrade by one minor version, which lowers the cluster version, or cancels it. */
 import { API_ERRORS, toError } from "../../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../../src/api/follow-errors.ts";
 import {

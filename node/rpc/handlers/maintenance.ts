@@ -18,7 +18,7 @@ import { CommandField } from "../../../src/state-machine/command.ts";
 import type { Reply } from "../../../src/state-machine/reply.ts";
 import { NO_MEMBER, type MemberId } from "../../../src/raft/types.ts";
 import { clusterVersionOf } from "../../consensus/cluster-version.ts";
-import { CLUSTER_VERSION, ETCD_VERSION } from "../../runtime/version.ts";
+import { ETCD_VERSION } from "../../runtime/version.ts";
 import { fail, failWith } from "../../consensus/fail.ts";
 import { linearize, proposeCall } from "../../consensus/propose.ts";
 import type { MaintenanceContext } from "../context.ts";
@@ -56,23 +56,13 @@ export function status(context: MaintenanceContext, call: UnaryCall): void {
       errors,
       dbSizeInUse: machine.buffer.liveBytes,
       isLearner: context.isLearner(),
-      storageVersion: storageVersionOf(context),
+      storageVersion: clusterVersionOf(machine),
       dbSizeQuota: Number.isFinite(context.config.quotaBytes)
         ? context.config.quotaBytes
         : NO_QUOTA,
       downgradeInfo: machine.versions.downgrade,
     }),
   );
-}
-
-/**
- * Returns the storage version, which is normally the cluster version. A downgrade lowers the cluster version first. As in etcd,
- * the storage version follows only once the older release can open this member's data, and until then is that of this release
- * (`CLUSTER_VERSION`). The older release reads only store format 1, which has no value files.
- */
-function storageVersionOf({ machine, storeFormat }: MaintenanceContext): string {
-  const awaitsConversion = machine.versions.downgrade.enabled && storeFormat.format > 1;
-  return awaitsConversion ? CLUSTER_VERSION : clusterVersionOf(machine);
 }
 
 /** Lists, raises, or clears alarms. All three go through the log. */

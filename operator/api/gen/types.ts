@@ -1790,9 +1790,8 @@ export interface QuorateClusterStatus {
   /** Git commit of the build that the members run. Not set while members run different builds. */
   readonly commit?: string | undefined;
   /**
-   * Highest version of the on-disk database format among the members. Every release of Quorate can read format 1.
-   * Format 2 is faster for large values, but early builds of 0.1.0 cannot read it, so check this field before a
-   * downgrade. Set only if every member reports its format.
+   * Highest version of the on-disk database format among the members. It is 2, unless all members are of release
+   * 0.5 and have kept format 1. Set only if every member reports its format.
    */
   readonly storeFormat?: number | undefined;
   /** Version of Quorate that the members should run. Differs from version during an upgrade. */

@@ -1909,7 +1909,7 @@ export interface SnapshotHeader {
   streamId: bigint;
   /** The stream continues the transfer with this id, whose stream broke. The first reply has the offset to continue at. */
   resumes: boolean;
-  /** The sender has chosen store format 2 by itself, so no rollback is expected. The stream is the same for both formats. */
+  /** Unused. 0.5.0 sets it to let a joining member begin in store format 2. */
   isFormatSettled: boolean;
   /** Always true. 0.5.0 would expect a digest of the whole stream without it. */
   maySkipDigest: boolean;

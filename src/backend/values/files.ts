@@ -118,11 +118,6 @@ export class ValueFiles {
     return this.all.reduce((sum, file) => sum + file.bytes, 0);
   }
 
-  /** Whether the directory has a value file, or might have one after a crash, because one is being created or deleted. */
-  get isUsed(): boolean {
-    return this.all.length > 0 || this.#isCreating || this.#pathsToDelete.length > 0;
-  }
-
   /** The newest revision in any file. */
   get last(): Position | null {
     const index = this.all.at(-1)?.index;

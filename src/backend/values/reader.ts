@@ -13,8 +13,8 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-import type { Records, ValueRead } from "../backend.ts";
-import { requiredPayload } from "../record.ts";
+import type { ValueRead } from "../backend.ts";
+import { corruption } from "../record.ts";
 import { CacheGuess } from "./cache-guess.ts";
 import { recordKeyAt } from "./file-index.ts";
 import type { ValueFile } from "./file.ts";
@@ -38,20 +38,13 @@ interface Progress {
 }
 
 export class ValueReader {
-  /**
-   * The open views, each of which reads the store as it was at one moment. A conversion back to format 1, which has no value
-   * files, waits for some of them to close (`tidy.ts`).
-   */
-  readonly views: Set<object> = new Set();
   readonly #files: ValueFiles;
-  readonly #records: Records;
   readonly #pool = new PoolReads();
   /** Null as long as the system can tell whether bytes are cached. Once it cannot, this guesses instead. */
   #cacheGuess: CacheGuess | null = null;
 
-  constructor(files: ValueFiles, records: Records) {
+  constructor(files: ValueFiles) {
     this.#files = files;
-    this.#records = records;
   }
 
   sizeOf(main: number, sub: number): number {
@@ -60,8 +53,7 @@ export class ValueReader {
   }
 
   readInto(main: number, sub: number, into: Uint8Array, at: number): void {
-    const place = findIn(this.#files.all, main, sub);
-    if (place === null) return this.#readFromLevelDb({ main, sub, into, at });
+    const place = requiredPlace(this.#files.all, main, sub);
     const payload = roomFor(place, into, at);
     place.file.readSync(place.at, payload);
     place.file.check(place.at, payload);
@@ -115,10 +107,6 @@ export class ValueReader {
       let bytes = 0;
       while (next < remaining.length && missed.length < WAVE_MISSES && bytes < WAVE_BYTES) {
         const extent = this.#extentAt(remaining, next, files);
-        if (extent === null) {
-          this.#readFromLevelDb(remaining[next++] as ValueRead);
-          break;
-        }
         next += extent.count;
         bytes += extent.bytes;
         if (hasJustMissed || !this.#finishIfCached(extent)) missed.push(extent);
@@ -180,15 +168,10 @@ export class ValueReader {
     extent.finish();
   }
 
-  /** Returns the extent that begins with `reads[from]`, or null if that record is in no value file. */
-  #extentAt(
-    reads: readonly ValueRead[],
-    from: number,
-    files: Files = this.#files.all,
-  ): Extent | null {
+  /** Returns the extent that begins with `reads[from]`. */
+  #extentAt(reads: readonly ValueRead[], from: number, files: Files = this.#files.all): Extent {
     const { main, sub } = reads[from] as ValueRead;
-    const place = findIn(files, main, sub);
-    return place === null ? null : new Extent(place, reads, from);
+    return new Extent(requiredPlace(files, main, sub), reads, from);
   }
 
   /**
@@ -200,13 +183,10 @@ export class ValueReader {
     const extents: Extent[] = [];
     for (let next = progress.done, bytes = 0; next < reads.length && bytes < BATCH_BYTES;) {
       const extent = this.#extentAt(reads, next, files);
-      if (extent === null) break;
       extents.push(extent);
       next += extent.count;
       bytes += extent.bytes;
     }
-    // Without an extent, the very next record is in no value file.
-    if (extents.length === 0) return this.#readFromLevelDb(reads[progress.done++] as ValueRead);
     const missedAt = extents.findIndex(
       ({ place, readBuffer }) => !this.#readCachedUnlessPoolFull(place, readBuffer),
     );
@@ -216,13 +196,12 @@ export class ValueReader {
       progress.done += extent.count;
     }
   }
+}
 
-  /**
-   * Reads a record that is in no value file. The caller found it in one (`sizeOf`), but a conversion back to format 1 has
-   * since moved it to LevelDB.
-   */
-  #readFromLevelDb({ main, sub, into, at }: ValueRead): void {
-    const recordKey = recordKeyAt(main, sub);
-    into.set(requiredPayload(recordKey, this.#records.getSync(recordKey)), at);
-  }
+/** Returns the place of a record that the caller has found in a value file before. */
+function requiredPlace(files: Files, main: number, sub: number): Place {
+  const place = findIn(files, main, sub);
+  if (place === null)
+    throw corruption(recordKeyAt(main, sub), "its value is missing from the value files");
+  return place;
 }

@@ -1,7 +1,6 @@
 /**
- * Moves records between value files and LevelDB while the store is in use. `tidy.ts` calls these functions to free the space of
- * deleted records, and to convert the store between format 1, which has no value files, and format 2. Each function can be
- * interrupted at any point.
+ * Writes the records of a range to a new value file while the store is in use, to free the space of deleted records (`tidy.ts`)
+ * or to move records out of LevelDB (`migrations/conversion.ts`). Each function can be interrupted at any point.
  *
  * LevelDB holds a large record either whole, or as a short summary if the record is in a value file. A record in a value file is
  * dead once its summary is deleted.
@@ -72,6 +71,17 @@ export async function* slicesOf(
     await rows.close();
     await view.close();
   }
+}
+
+/** Seals `file` if records are still being appended to it, and returns it. */
+export async function ensureSealed(
+  { files, writer }: StoreParts,
+  file: ValueFile,
+): Promise<ValueFile> {
+  await writer.betweenCommits(async () => {
+    if (file === files.active) await files.sealActive();
+  });
+  return file;
 }
 
 /** Sets `file.deadBytes` to the size of the file's dead records, which are those whose summaries LevelDB no longer has. */
@@ -150,38 +160,6 @@ export async function rewrite(
     await writer.convert(summaries.slice(from, from + SLICE_ROWS));
   }
   return convertedBytes;
-}
-
-/** Writes the records of a file whole to LevelDB, for a conversion back to format 1, which has no value files. */
-export async function copyBack(parts: StoreParts, file: ValueFile): Promise<void> {
-  const { writer } = parts;
-  // A later conversion to format 2 must find the copies. `tidy.ts` repeats its search for whole large records whenever the
-  // counter `wholeRecords` has changed, by any amount.
-  writer.wholeRecords++;
-  for await (const slice of slicesOf(parts, rangeOf([file]), "whole")) {
-    const large = checkedLarge(slice);
-    if (large.length > 0) await writer.convert(large);
-  }
-}
-
-/** Deletes a file after `copyBack`. */
-export async function dropCopied(
-  { files, records, writer }: StoreParts,
-  file: ValueFile,
-  pause: () => Promise<void>,
-): Promise<void> {
-  // The copies must be durable before the file is deleted, so LevelDB is flushed.
-  //
-  // After the last file, an earlier release may open the store. That release reads a revision from any of LevelDB's tables that
-  // has it (`level/lookup.ts`), so it could find an overwritten summary instead of the copy. For the last file, LevelDB is
-  // therefore compacted instead of flushed, which also removes those summaries.
-  const isLastFile = files.all.length === 1;
-  await writer.flushing(async () =>
-    isLastFile
-      ? records.compact(KEYS_BUCKET_RANGE.from, KEYS_BUCKET_RANGE.end, pause)
-      : records.flush(),
-  );
-  await files.replace([file], null);
 }
 
 /** Returns the large records. All are checked first, because a damaged one may no longer look large, and would be left behind. */

@@ -33,8 +33,6 @@ export class ValueView implements BackendView {
     this.#levelDbView = view;
     this.#files = files;
     this.#fileHolds = files.map((file) => file.hold());
-    // The open views are tracked, because a conversion to the format without value files must wait for them.
-    reader.views.add(this);
   }
 
   iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
@@ -65,14 +63,10 @@ export class ValueView implements BackendView {
     const holds = this.#fileHolds;
     this.#fileHolds = [];
     this.#tracker.end();
-    try {
-      await Promise.all([
-        this.#levelDbView.close(),
-        ...holds.map((hold) => hold[Symbol.asyncDispose]()),
-      ]);
-    } finally {
-      this.#reader.views.delete(this);
-    }
+    await Promise.all([
+      this.#levelDbView.close(),
+      ...holds.map((hold) => hold[Symbol.asyncDispose]()),
+    ]);
   }
 }
 

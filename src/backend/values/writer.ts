@@ -2,8 +2,8 @@
  * Writes the store's batches. A large record goes to a value file, and LevelDB gets a short summary in its place. The order of
  * writes and syncs ensures that no crash leaves a summary without its record (backend-8 in DESIGN.md).
  *
- * A large record can also be "whole", which means that LevelDB holds all of it. A conversion (`rewrite.ts`) later moves whole
- * records to value files, or moves records back.
+ * A large record can also be "whole", which means that LevelDB holds all of it. `migrations/conversion.ts` later moves whole
+ * records to value files.
  */
 import { QuorateError } from "../../base/errors.ts";
 import { TaskQueue } from "../../base/task-queue.ts";
@@ -13,8 +13,6 @@ import type { ValueFiles } from "./files.ts";
 import { isLarge, isPutKey, summarize } from "./summary.ts";
 
 export class ValueWriter {
-  /** Whether large records go to value files. If false, they are written whole to LevelDB. */
-  usesValueFiles: boolean;
   /** How many large records were written whole to LevelDB since the store was opened. */
   wholeRecords = 0;
   readonly #files: ValueFiles;
@@ -28,10 +26,9 @@ export class ValueWriter {
    */
   #failure: QuorateError | null = null;
 
-  constructor(files: ValueFiles, records: Records, usesValueFiles: boolean) {
+  constructor(files: ValueFiles, records: Records) {
     this.#files = files;
     this.#records = records;
-    this.usesValueFiles = usesValueFiles;
   }
 
   async commit(operations: Batch): Promise<void> {
@@ -58,7 +55,7 @@ export class ValueWriter {
     return await this.#queue.run(task);
   }
 
-  /** Replaces whole records with their summaries or the reverse, unless they were deleted meanwhile. */
+  /** Replaces whole records with their summaries, unless they were deleted meanwhile. */
   async convert(rows: readonly BackendRow[]): Promise<void> {
     await this.#queue.run(async () => {
       const found = await this.#records.getMany(rows.map(([key]) => key));
@@ -93,7 +90,7 @@ export class ValueWriter {
       const { key, value } = operation;
       const position = positionOf(key);
       // The value files take revisions only in ascending order, so a record that is out of order stays whole.
-      if (!this.usesValueFiles || !isAfter(position, last)) {
+      if (!isAfter(position, last)) {
         this.wholeRecords++;
         return operation;
       }

@@ -70,12 +70,8 @@ export class Soak {
 
   /** Runs until `records` are written. Wrong totals fail it at once, and a key that was split between tables at the end. */
   async run(records: number, onProgress: () => void = () => {}): Promise<void> {
-    for (
-      let usesValueFiles = true;
-      this.counts.written < records;
-      usesValueFiles = !usesValueFiles
-    ) {
-      const backend = await openStore(this.#directory, { usesValueFiles });
+    while (this.counts.written < records) {
+      const backend = await openStore(this.#directory);
       const buffer = BackendBuffer.open(backend);
       const store = await Store.open({
         backend,

@@ -35,6 +35,8 @@ export class Machine {
   readonly member: Member;
   /** The root of the disk. The data directory is below it. */
   readonly disk: string;
+  /** Runs the command that follows it on this disk. */
+  readonly #prefix: readonly string[];
   readonly #command: readonly string[];
   readonly #trace: string;
   readonly #control: string;
@@ -46,14 +48,14 @@ export class Machine {
     this.disk = join(folder, `${name}.disk`);
     this.#trace = join(folder, `${name}.trace`);
     this.#control = join(folder, `${name}.control`);
-    this.#command = [
+    this.#prefix = [
       "env",
       `LD_PRELOAD=${program.shim}`,
       `SWEEP_ROOT=${this.disk}`,
       `SWEEP_TRACE=${this.#trace}`,
       `SWEEP_CONTROL=${this.#control}`,
-      ...program.command,
     ];
+    this.#command = [...this.#prefix, ...program.command];
     this.member = new Member(name, folder, ports, this.#command);
   }
 
@@ -74,6 +76,12 @@ export class Machine {
   start(cluster: readonly Machine[], flags: readonly string[]): void {
     const initial = cluster.map(({ member }) => `${member.name}=${member.peerUrl}`).join(",");
     this.member.start(initial, "new", [`--data-dir=${this.dataDir}`, ...FLAGS, ...flags]);
+  }
+
+  /** Starts members with another program, until the result is disposed of. */
+  useProgram(command: readonly string[]): Disposable {
+    this.member.command = [...this.#prefix, ...command];
+    return { [Symbol.dispose]: () => void (this.member.command = this.#command) };
   }
 
   /** Runs a command of `quorate` to its end. */

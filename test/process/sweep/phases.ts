@@ -1,6 +1,7 @@
 /** The phases of a member's life in which faults are injected. They drive it only through its API and its flags. */
 import assert from "node:assert/strict";
-import { assertFormat1, recordedFormat, valueFiles } from "../../support/store-format.ts";
+import { unpackReleasedBuild } from "../../support/released-build.ts";
+import { recordedFormat, valueFiles } from "../../support/store-format.ts";
 import type { Finished } from "../../support/tools.ts";
 import { CHANGES } from "./faults.ts";
 import type { Ledger } from "./ledger.ts";
@@ -93,22 +94,22 @@ async function restore(machine: Machine): Promise<Finished> {
   ]);
 }
 
-function conversion(name: string, from: number, to: number): Phase {
-  const awaitConverted = async (work: Workload): Promise<void> => {
-    await work.awaitMetric("quorate_store_format", (format) => format === to);
-    await work.awaitMetric("quorate_store_converting", (converting) => converting === 0);
-  };
+function conversion(): Phase {
+  const awaitConverted = (work: Workload): Promise<unknown> =>
+    work.awaitMetric("quorate_store_converting", (converting) => converting === 0);
   return {
-    name,
+    name: "conversion",
     isOnlyInFull: true,
     prepare: async ({ victim, work, start }) => {
-      await start([`--store-format=${from}`]);
+      using released = unpackReleasedBuild("f4af8784");
+      using _ = victim.useProgram(released.command);
+      await start(["--store-format=1"]);
       await work.put(7);
       await victim.member.stop("SIGTERM");
     },
     run: async ({ work, start, arm }) => {
       arm();
-      await start([`--store-format=${to}`]);
+      await start();
       await work.put(2);
       await awaitConverted(work);
       await work.put(1);
@@ -119,9 +120,8 @@ function conversion(name: string, from: number, to: number): Phase {
         isRefused || valueFiles(dataDir).length === 0,
         "an older release would open value files",
       );
-      await start([`--store-format=${to}`]);
+      await start();
       await awaitConverted(work);
-      if (to === 1) assertFormat1(dataDir);
     },
     focus: CHANGES,
     files: CONVERTED_FILES,
@@ -236,8 +236,7 @@ export const PHASES: readonly Phase[] = [
     files: CONVERTED_FILES,
     needs: ["create", "write", "sync", "rename", "remove"],
   },
-  conversion("conversion", 1, 2),
-  conversion("way-back", 2, 1),
+  conversion(),
   {
     name: "snapshot-install",
     members: 3,

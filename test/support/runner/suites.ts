@@ -57,7 +57,6 @@ export const RELEASE_PARTS: Readonly<Record<string, readonly string[]>> = {
     "conformance/downgrade.test.ts",
     "conformance/operator/releases.test.ts",
     "process/rollback.test.ts",
-    "process/store-format-cluster.test.ts",
     "process/store-format.test.ts",
     "process/upgrade.test.ts",
   ],

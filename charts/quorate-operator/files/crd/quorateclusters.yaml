@@ -1841,7 +1841,7 @@ spec:
                 storeFormat:
                   type: integer
                   format: int32
-                  description: Highest version of the on-disk database format among the members. Every release of Quorate can read format 1. Format 2 is faster for large values, but early builds of 0.1.0 cannot read it, so check this field before a downgrade. Set only if every member reports its format.
+                  description: Highest version of the on-disk database format among the members. It is 2, unless all members are of release 0.5 and have kept format 1. Set only if every member reports its format.
                 targetVersion:
                   type: string
                   maxLength: 253

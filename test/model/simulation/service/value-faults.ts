@@ -21,7 +21,6 @@ const STEPS: Readonly<Record<string, RegExp>> = {
 /** Mean times between two actions of a kind. */
 const COMPACT_MS = 300;
 const DEFRAGMENT_MS = 1_000;
-const CONVERT_MS = 2_500;
 const DAMAGE_MS = 15_000;
 /** From a step to the end of the process: before the next call, after a few, or after the work that follows. */
 const DELAYS_MS = [0, 0, 1, 3, 20, 200];
@@ -56,7 +55,6 @@ export class ValueFaults {
     this.#every(DEFRAGMENT_MS, (member) => {
       void client.call(member, Maintenance.defragment, {}, TIMEOUT_MS);
     });
-    this.#every(CONVERT_MS, (member) => this.#convert(member));
     this.#every(DAMAGE_MS, (member) => this.#damage(member));
   }
 
@@ -86,16 +84,6 @@ export class ValueFaults {
       member.kill(random.chance(0.3));
       world.schedule.after(random.between(1, 100), () => member.start());
     });
-  }
-
-  #convert(member: Member): void {
-    const format =
-      member.args.findLast((flag) => flag.startsWith("--store-format="))?.endsWith("1") === true
-        ? 2
-        : 1;
-    this.#count(`store format ${format} chosen`);
-    member.addFlags(`--store-format=${format}`);
-    member.restart();
   }
 
   #damage(member: Member): void {

@@ -10,7 +10,9 @@ import { LogDisk } from "../../../model/simulation/log-device.ts";
 import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 import { openOn } from "../../../model/simulation/wal-harness.ts";
 
-it("the scrub hurries while a conversion to format 2 may wait for its view", async ({ mock }) => {
+it("the scrub hurries while the conversion of an old store may wait for its view", async ({
+  mock,
+}) => {
   using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-scrub-"));
   const disk = new LogDisk();
   const { wal } = await openOn(disk);
@@ -29,7 +31,7 @@ it("the scrub hurries while a conversion to format 2 may wait for its view", asy
   const timers = mock.method(globalThis, "setTimeout");
   const pauses: unknown[] = [];
   for (const isConverted of [true, false]) {
-    Object.assign(fixture.backend.values, { usesValueFiles: true, isConverted });
+    Object.assign(fixture.backend.values, { isConverted });
     await scrub.run();
     pauses.push(timers.mock.calls.at(-1)?.arguments[1]);
   }

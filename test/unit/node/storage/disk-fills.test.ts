@@ -30,11 +30,7 @@ it("a commit to a new or a used value file waits for room, until the member stop
   const [path, filler] = [join(disk.path, "store"), join(disk.path, "filler")];
   const space = new DiskSpace(disk.path, disk.path);
   space.start(() => ({ liveBytes: 0, pendingBytes: 0 }));
-  const backend = new TimedBackend(
-    await openStore(path, { usesValueFiles: true }),
-    new MemberStats(),
-    space,
-  );
+  const backend = new TimedBackend(await openStore(path), new MemberStats(), space);
   const commitWhileFull = async (main, onWaiting) => {
     const committed = backend.commit([put(main)]);
     assert.throws(() => writeFileSync(filler, Buffer.alloc(20 * 1024 * 1024)), /ENOSPC/);

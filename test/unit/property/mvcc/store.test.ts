@@ -27,6 +27,7 @@ import { type Entry, Model, showEntry, within } from "./model.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { runs } from "../../../support/runs.ts";
 import { SEED as seed } from "../../../support/seed.ts";
+import { keepRecordsWhole } from "../../../support/value-files.ts";
 
 const RUNS = runs(150);
 
@@ -37,7 +38,7 @@ type Step =
   | { readonly kind: "hash"; readonly back: number }
   | { readonly kind: "changes"; readonly back: number; readonly revisionsMax: number }
   | { readonly kind: "land" }
-  | { readonly kind: "tidy"; readonly usesValueFiles: boolean }
+  | { readonly kind: "tidy"; readonly keepsWhole: boolean }
   | { readonly kind: "reopen" };
 
 type Op =
@@ -126,7 +127,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     weight: 2,
     arbitrary: fc.record({
       kind: fc.constant("tidy" as const),
-      usesValueFiles: fc.constantFrom(true, true, false),
+      keepsWhole: fc.constantFrom(false, false, true),
     }),
   },
 );
@@ -140,13 +141,15 @@ class Files {
 
   async cover(backend: MemoryBackend): Promise<Backend> {
     await this.#store?.close();
-    const options = { usesValueFiles: true, valueFileBytes: 4096 };
-    return (this.#store = await ValueBackend.open(this.#directory, backend, options));
+    const options = { valueFileBytes: 4096 };
+    this.#store = await ValueBackend.open(this.#directory, backend, options);
+    this.#store.pauseConversion(false);
+    return this.#store;
   }
 
-  tidy(usesValueFiles: boolean): void {
+  tidy(keepsWhole: boolean): void {
     assert.ok(this.#store !== null);
-    this.#store.usesValueFiles = usesValueFiles;
+    keepRecordsWhole(keepsWhole);
     this.#tidying = Promise.all([this.#tidying, this.#store.tidy()]);
   }
 
@@ -162,6 +165,7 @@ class Files {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    keepRecordsWhole(false);
     await this.#store?.close();
     rmSync(this.#directory, { recursive: true });
   }
@@ -198,7 +202,7 @@ class Pair {
       case "land":
         return await this.#fixture.buffer.drain();
       case "tidy":
-        return this.#files?.tidy(of.usesValueFiles);
+        return this.#files?.tidy(of.keepsWhole);
       case "reopen":
         await this.#settle();
         await this.#files?.settle();

@@ -31,7 +31,7 @@ interface Store extends AsyncDisposable {
 /** Nothing of it is cached. /tmp may be in memory, from where nothing is evicted. */
 async function coldStore(): Promise<Store> {
   const directory = mkdtempSync("/var/tmp/quorate-values-");
-  const options = { usesValueFiles: true, valueFileBytes: 7 * MIB };
+  const options = { valueFileBytes: 7 * MIB };
   const backend = await ValueBackend.open(directory, new MemoryBackend(), options);
   const puts = MAINS.map((main) => {
     const fields = { key: "key" as Key, create: main, mod: main, version: 1, lease: 0n };

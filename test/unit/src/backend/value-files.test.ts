@@ -18,99 +18,44 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, describe, it } from "node:test";
 
-import type { Backend, BackendOperation, RecordsView } from "../../../../src/backend/backend.ts";
+import type { Backend, Records } from "../../../../src/backend/backend.ts";
 import { LevelBackend } from "../../../../src/backend/level.ts";
 import { openStore } from "../../../../src/backend/open-store.ts";
-import { toRecordValue } from "../../../../src/backend/record.ts";
 import { ValueBackend } from "../../../../src/backend/value-backend.ts";
 import { FileIndex, recordKeyAt } from "../../../../src/backend/values/file-index.ts";
 import { summaryOf } from "../../../../src/backend/values/summary.ts";
-import { toKey } from "../../../../src/base/bytes.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
 import { Prng } from "../../../../src/base/prng.ts";
-import { encodeRecord } from "../../../../src/mvcc/record.ts";
 import { failReads } from "../../../support/bad-sector.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { SEED } from "../../../support/seed.ts";
+import { assertHolds, contentOf, del, type Model, put } from "../../../support/store-model.ts";
+import { keepRecordsWhole } from "../../../support/value-files.ts";
 
 const root = mkdtempSync(join(tmpdir(), "value-files-"));
 after(() => rmSync(root, { recursive: true, force: true }));
 const fresh = (): string => mkdtempSync(join(root, "store-"));
 const FILE_BYTES = 32 * 1024;
-const open = (directory: string, usesValueFiles = true) =>
-  openStore(directory, { usesValueFiles, valueFileBytes: FILE_BYTES });
+const open = (directory: string) => openStore(directory, { valueFileBytes: FILE_BYTES });
 const filesOf = (directory: string): string[] =>
   readdirSync(directory)
     .filter((name) => name.includes(".values"))
     .toSorted()
     .map((name) => join(directory, name));
 
-/** The stored values by main revision. */
-type Model = Map<number, Buffer>;
-
-function put(model: Model, main: number, size = 3000): BackendOperation {
-  const fields = {
-    key: toKey(Buffer.from(`key-${main}`)),
-    create: main,
-    mod: main,
-    version: 1,
-    lease: BigInt(main % 3),
-  };
-  const key = recordKeyAt(main, 0);
-  const value = toRecordValue(key, encodeRecord(fields, Buffer.alloc(size, `${main},`)));
-  model.set(main, value);
-  return { type: "put", key, value };
-}
-
-function del(model: Model, main: number): BackendOperation {
-  model.delete(main);
-  return { type: "del", key: recordKeyAt(main, 0) };
-}
-
-async function fill(store: Backend, count: number): Promise<Model> {
+async function fill(store: Backend | Records, count: number): Promise<Model> {
   const model: Model = new Map();
   for (let main = 1; main <= count; main++) await store.commit([put(model, main)]);
   await store.flush();
   return model;
 }
 
-async function contentOf(view: RecordsView): Promise<Model> {
-  const found: Model = new Map();
-  const rows = view.iterate(Uint8Array.of(1), Uint8Array.of(2));
-  try {
-    for (let part = await rows.next(7, 9000); part.length > 0; part = await rows.next(7, 9000)) {
-      for (const [key, value] of part)
-        found.set(Buffer.from(key).readUInt32BE(5), Buffer.from(value));
-    }
-    return found;
-  } finally {
-    await rows.close();
-    await view.close();
-  }
-}
-
-/** Reads the store in every way there is. */
-async function assertHolds(store: Backend, model: Model): Promise<void> {
-  assert.deepEqual(await contentOf(store.view()), model);
-  const keys = [...model.keys()].map((main) => recordKeyAt(main, 0));
-  const values = [...model.values()];
-  assert.deepEqual(
-    keys.map((key) => Buffer.from(store.getSync(key) ?? [])),
-    values,
-  );
-  assert.deepEqual(
-    (await store.getMany(keys)).map((value) => Buffer.from(value ?? [])),
-    values,
-  );
-  const payloads = await store.getImmutable({
-    bytes: Buffer.concat(keys),
-    keyBytes: 17,
-    count: keys.length,
-  });
-  assert.deepEqual(
-    payloads.map((payload) => Buffer.from(payload)),
-    values.map((value) => value.subarray(0, -4)),
-  );
+/** Opens a store in format 1, in which LevelDB holds `count` large records whole. */
+async function openOld(directory: string, count: number): Promise<[Backend, Model]> {
+  const level = await LevelBackend.open(directory);
+  const model = await fill(level, count);
+  await level.close();
+  return [await open(directory), model];
 }
 
 /** By default, it rejects for harmless damage too. */
@@ -256,38 +201,11 @@ describe("value files", () => {
     }
   });
 
-  it("leave no summary in any table on the way back, since earlier releases would read it", async () => {
-    const directory = fresh();
-    const store = await open(directory);
-    const model = await fill(store, 200);
-    // LevelDB keeps what a view can see.
-    const older = store.view();
-    store.values.usesValueFiles = false;
-    await store.tidy();
-    await older.close();
-    const newer = store.view();
-    assert.deepEqual([store.values.mayHaveFiles, store.values.isConverted], [true, false]);
-    await store.tidy();
-    assert.deepEqual(
-      [store.values.mayHaveFiles, store.values.isConverted, filesOf(directory)],
-      [false, true, []],
-    );
-    await newer.close();
-    await store.close();
-    const level = await LevelBackend.open(directory);
-    assert.deepEqual(await contentOf(level.view()), model);
-    await level.close();
-    const tables = readdirSync(directory).filter((name) => name.endsWith(".ldb"));
-    const text = tables.map((name) => readFileSync(join(directory, name), "latin1")).join("");
-    assert.equal(text.split("key-177").length - 1, 1);
-  });
-
   it("take no more space, as the quota counts it, while a store is converted", async () => {
     const directory = fresh();
-    const store = await open(directory, false);
-    const model = await fill(store, 200);
+    const [store, model] = await openOld(directory, 200);
     const before = await store.fileBytes();
-    store.values.usesValueFiles = true;
+    store.values.pauseConversion(false);
     const sizes: number[] = [];
     await store.tidy(async () => void sizes.push(await store.fileBytes()));
     assert.ok(store.values.isConverted && sizes.length > 10);
@@ -352,48 +270,63 @@ describe("value files", () => {
     });
   }
 
-  for (const usesValueFiles of [true, false]) {
-    it(`are ${usesValueFiles ? "reclaimed" : "converted back"} and verified although one of them cannot be read`, async () => {
-      const directory = fresh();
-      const store = await open(directory);
-      const model = await fill(store, 44);
-      const before = filesOf(directory);
-      const dead = [...model.keys()].filter((main) => main % 11 !== 2 && main <= 33);
-      await store.commit([...dead, 44].map((main) => del(model, main)));
-      store.values.usesValueFiles = usesValueFiles;
-      {
-        using _ = await failReads(() => ({ path: before[0], offset: 4096 }));
-        flip(before[3], 4096);
-        await assert.rejects(
-          verify(store, () => {}),
-          { code: "corruption", message: /000004/ },
-        );
-        flip(before[3], 4096);
-        await assert.rejects(store.tidy(), { code: "storage", message: /000001\.values: EIO/ });
-        assert.deepEqual(
-          before.filter((path) => filesOf(directory).includes(path)),
-          [before[0]],
-        );
-        await store.tidy();
-      }
-      await store.compact(Uint8Array.of(), null);
-      assert.ok(!filesOf(directory).includes(before[0]));
-      await assertHolds(store, model);
-      await store.close();
-    });
-  }
+  it("are reclaimed and verified although one of them cannot be read", async () => {
+    const directory = fresh();
+    const store = await open(directory);
+    const model = await fill(store, 44);
+    const before = filesOf(directory);
+    const dead = [...model.keys()].filter((main) => main % 11 !== 2 && main <= 33);
+    await store.commit([...dead, 44].map((main) => del(model, main)));
+    {
+      using _ = await failReads(() => ({ path: before[0], offset: 4096 }));
+      flip(before[3], 4096);
+      await assert.rejects(
+        verify(store, () => {}),
+        { code: "corruption", message: /000004/ },
+      );
+      flip(before[3], 4096);
+      await assert.rejects(store.tidy(), { code: "storage", message: /000001\.values: EIO/ });
+      assert.deepEqual(
+        before.filter((path) => filesOf(directory).includes(path)),
+        [before[0]],
+      );
+      await store.tidy();
+    }
+    await store.compact(Uint8Array.of(), null);
+    assert.ok(!filesOf(directory).includes(before[0]));
+    await assertHolds(store, model);
+    await store.close();
+  });
 
   it("get no further records from LevelDB while the conversion is paused", async () => {
     const directory = fresh();
-    const store = await open(directory, false);
-    const model = await fill(store, 100);
-    store.values.usesValueFiles = true;
+    const [store, model] = await openOld(directory, 100);
+    await store.compact(Uint8Array.of(), null);
+    assert.deepEqual(
+      [store.values.isConverted, filesOf(directory)],
+      [false, []],
+      "it opens paused",
+    );
+    store.values.pauseConversion(false);
     await store.tidy(async () => store.values.pauseConversion(filesOf(directory).length > 0));
     assert.deepEqual([store.values.isConverted, filesOf(directory).length], [false, 1]);
     store.values.pauseConversion(false);
     await store.tidy();
     assert.ok(store.values.isConverted);
     await assertHolds(store, model);
+    await store.close();
+  });
+
+  it("count as complete although the conversion is paused, if LevelDB has no large record", async () => {
+    const directory = fresh();
+    const level = await LevelBackend.open(directory);
+    await level.commit([put(new Map(), 1, 100)]);
+    await level.flush();
+    await level.close();
+    const store = await open(directory);
+    assert.equal(store.values.isConverted, false);
+    await store.tidy();
+    assert.ok(store.values.isConverted);
     await store.close();
   });
 
@@ -460,9 +393,10 @@ describe("value files", () => {
     let failure: Error | null = null;
     const disk = (work: string): Promise<void> =>
       failure !== null && work === "commit" ? Promise.reject(failure) : Promise.resolve();
-    const store = await ValueBackend.open(fresh(), new MemoryBackend({ disk }));
-    const model = await fill(store, 3);
-    store.values.usesValueFiles = true;
+    const records = new MemoryBackend({ disk });
+    const model = await fill(records, 3);
+    const store = await ValueBackend.open(fresh(), records);
+    store.values.pauseConversion(false);
     failure = new QuorateError("storage", "EIO");
     await assert.rejects(store.tidy(), failure);
     await assert.rejects(store.commit([put(model, 4)]), failure);
@@ -489,13 +423,14 @@ describe("value files", () => {
   });
 
   for (let seed = SEED; seed < SEED + 4; seed++) {
-    it(`keep every record under writes, rewrites, conversions, and restarts at once (seed ${seed})`, async () => {
+    it(`keep every record under writes, rewrites, conversions, and restarts at once (seed ${seed})`, async (t) => {
+      t.after(() => keepRecordsWhole(false));
       const random = new Prng(seed);
       const directory = fresh();
       let model: Model = new Map();
       let main = 0;
       for (let run = 0; run < 4; run++) {
-        const store = await open(directory, random.chance(0.7));
+        const store = await open(directory);
         await assertHolds(store, model);
         let states = [new Map(model)];
         const tidying: Promise<void>[] = [];
@@ -508,7 +443,8 @@ describe("value files", () => {
             ...dead.map((each) => del(model, each)),
           ]);
           states.push(new Map(model));
-          if (random.chance(0.08)) store.values.usesValueFiles = !store.values.usesValueFiles;
+          if (random.chance(0.15)) keepRecordsWhole(random.chance(0.4));
+          if (random.chance(0.15)) store.values.pauseConversion(random.chance(0.3));
           if (random.chance(0.2)) tidying.push(store.tidy());
           if (random.chance(0.02))
             tidying.push(store.compact(Uint8Array.of(), null).catch(() => {}));
@@ -518,11 +454,11 @@ describe("value files", () => {
           states = [new Map(model)];
         }
         if (random.chance(0.5)) {
+          store.values.pauseConversion(false);
           await store.tidy();
           assert.ok(store.values.isConverted);
           for (const [each, { length }] of model) {
-            if (length > 1100)
-              assert.equal(store.values.sizeOf(each, 0) >= 0, store.values.usesValueFiles);
+            if (length > 1100) assert.ok(store.values.sizeOf(each, 0) >= 0);
           }
           await verify(store);
         }

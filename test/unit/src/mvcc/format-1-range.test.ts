@@ -13,13 +13,15 @@ import { RowFields } from "../../../../src/mvcc/row-fields.ts";
 import { Store } from "../../../../src/mvcc/store.ts";
 import { StoredRecords } from "../../../../src/mvcc/stored-records.ts";
 import { bytes, k, takeAll, testScheduler } from "../../../support/fixtures/mvcc.ts";
+import { keepRecordsWhole } from "../../../support/value-files.ts";
 
 const KEYS = 140;
 const VALUE_BYTES = 100_000;
 
 it("a list in store format 1 loads few large values at a time", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "quorate-format-1-range-"));
-  const backend = await openStore(directory, { usesValueFiles: false });
+  const backend = await openStore(directory);
+  keepRecordsWhole(true);
   const buffer = BackendBuffer.open(backend);
   const store = await Store.open({
     backend,

@@ -15,6 +15,7 @@ import { Store } from "../../../../src/mvcc/store.ts";
 import { OPEN_END } from "../../../../src/mvcc/tree-node.ts";
 import { failCachedReads } from "../../../support/cached-reads.ts";
 import { bytes, k, rangeAt, show, takeAll, testScheduler } from "../../../support/fixtures/mvcc.ts";
+import { keepRecordsWhole } from "../../../support/value-files.ts";
 
 const KEYS = 12_000;
 /** Has no common factor with `KEYS`, so that steps of this size visit all keys, each far from the last. */
@@ -78,7 +79,7 @@ function shown(fields: Uint8Array): string[] {
 }
 
 before(async () => {
-  backend = await openStore(directory, { usesValueFiles: true, valueFileBytes: 256 * 1024 });
+  backend = await openStore(directory, { valueFileBytes: 256 * 1024 });
   buffer = BackendBuffer.open(backend);
   store = await Store.open({
     backend,
@@ -129,7 +130,10 @@ describe("a long range on disk", () => {
   });
 
   it("delivers the rows that it has planned, although they are compacted or moved before they are taken", async () => {
+    keepRecordsWhole(true);
+    for (let place = 0; place < 25; place++) put(place, 5);
     await buffer.drain();
+    keepRecordsWhole(false);
     const before = expected();
     const rows = new RowFields();
     await store.rangeInto(plainQuery(k("k"), OPEN_END), rows);
@@ -138,14 +142,13 @@ describe("a long range on disk", () => {
     buffer.seal(++index, 1);
     await buffer.drain();
     assert.equal(rows.filed?.delaysCompaction, true);
-    backend.values.usesValueFiles = false;
+    backend.values.pauseConversion(false);
     const [during] = await Promise.all([read(), backend.tidy()]);
     assert.deepEqual(during, expected());
     assert.deepEqual(shown(await takeAll(rows)), before);
     if (outcome.kind === "scheduled") await outcome.done;
-    backend.values.usesValueFiles = true;
-    const [back] = await Promise.all([read(), backend.tidy()]);
-    assert.deepEqual(back, expected());
+    assert.ok(backend.values.isConverted);
+    assert.deepEqual(await read(), expected());
     assert.equal(store.pinCount, 0);
   });
 

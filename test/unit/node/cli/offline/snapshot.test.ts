@@ -200,19 +200,14 @@ describe("quorate snapshot restore", () => {
 });
 
 describe("quorate snapshot restore", () => {
-  it("writes store format 2 with value files, or format 1 if asked, with the same data", async () => {
-    for (const format of [2, 1]) {
-      using at = place(withDigest(database));
-      const { code, stderr } = await restore(
-        at,
-        "--keep-revision",
-        ...(format === 1 ? ["--store-format=1"] : []),
-      );
-      assert.equal(code, 0, stderr);
-      assert.equal(recordedFormat(at.dataDir), format);
-      assert.equal(valueFiles(at.dataDir).length > 0, format === 2);
-      assert.equal((await json("hashkv", `--data-dir=${at.dataDir}`))["hash"], hash);
-    }
+  it("writes store format 2 with value files, and warns that --store-format has no effect", async () => {
+    using at = place(withDigest(database));
+    const { code, stderr } = await restore(at, "--keep-revision", "--store-format=1");
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /ignores --store-format/);
+    assert.equal(recordedFormat(at.dataDir), 2);
+    assert.notDeepEqual(valueFiles(at.dataDir), []);
+    assert.equal((await json("hashkv", `--data-dir=${at.dataDir}`))["hash"], hash);
   });
 
   it("accepts the database file of an etcd data directory up to 3.7, but no newer one", async () => {

@@ -25,7 +25,11 @@ import type {
 import { Fixture, testScheduler } from "../../../../support/fixtures/mvcc.ts";
 import { RecordingSink } from "../../../src/mvcc/watch/naive-history.ts";
 import { runs } from "../../../../support/runs.ts";
-import { openValueFiles, type ValueFiles } from "../../../../support/value-files.ts";
+import {
+  keepRecordsWhole,
+  openValueFiles,
+  type ValueFiles,
+} from "../../../../support/value-files.ts";
 
 const STREAMS = 3;
 const KEYS = ["a", "b", "c", "d"];
@@ -70,7 +74,7 @@ type Action = typeof action extends fc.Arbitrary<infer Value> ? Value : never;
 const fileAction = fc.record({
   kind: fc.constant("store" as const),
   tidies: fc.constantFrom(false, false, true),
-  usesValueFiles: fc.constantFrom(true, true, false),
+  keepsWhole: fc.constantFrom(false, false, true),
 });
 
 interface Written {
@@ -424,7 +428,7 @@ describe("WatchStore over the real store", () => {
           if (next.kind !== "store") await perform(world, next);
           else {
             await world.fixture.buffer.drain();
-            files.above.values.usesValueFiles = next.usesValueFiles;
+            keepRecordsWhole(next.keepsWhole);
             if (next.tidies) await files.above.tidy();
           }
         }

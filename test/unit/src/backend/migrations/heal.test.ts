@@ -104,11 +104,10 @@ async function mergeApart(deleted: readonly Row[]): Promise<number> {
 }
 
 /** Opens and scrubs the store, and closes it without a flush, as a crash would. Returns what it has logged. */
-async function openAndScrub(usesValueFiles = false): Promise<object[]> {
+async function openAndScrub(): Promise<object[]> {
   const logged: object[] = [];
   const log = (fields: object): void => void logged.push(fields);
   const backend = await openStore(directory, {
-    usesValueFiles,
     logger: { ...silentLogger, info: log, warn: log },
   });
   try {
@@ -129,7 +128,7 @@ describe("a store that opens", () => {
       const deleted = rowsOf(row);
       await deleteUnderSnapshot(rowOf(bucket, 1), deleted);
       assert.equal(await mergeApart(deleted), 3);
-      await openAndScrub(row === summaryRow);
+      await openAndScrub();
       assert.equal(await mergeApart(deleted), 0);
     });
 
