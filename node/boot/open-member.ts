@@ -256,7 +256,6 @@ async function openNew(attempt: Attempt): Promise<OpenedCore> {
   const hardState = await alignLogWithStore(data.wal, data.hardState, data.machine);
   savePeers(dataDir, members ?? peers, identity.memberId);
   recordForceFlag(dataDir, options.force);
-  dataDir.writeStoreFormat(2);
   dataDir.writeIdentity(identity);
   await ensurePlaceholder(dataDir, logger);
   return { ...data, hardState, peers, rebuilt: false };
@@ -266,7 +265,7 @@ async function openExisting(attempt: Attempt): Promise<OpenedCore> {
   const { options, dataDir } = attempt;
   if (options.isCommand !== true) await ensurePlaceholder(dataDir, options.logger);
   // From here on, the store may get value files, so a release that cannot read them must reject the directory.
-  if (dataDir.readStoreFormat() !== 2) dataDir.writeStoreFormat(2);
+  dataDir.recordFormat();
   await forceIfAsked(options, dataDir);
   const identity = dataDir.readIdentity();
   // A member that finds its data damaged leaves this request for its next start.
@@ -378,7 +377,6 @@ export async function createMember(
   undo.move();
   await machine.close();
   await wal.close();
-  dataDir.writeStoreFormat(2);
   dataDir.writeIdentity(identity);
   return revision;
 }

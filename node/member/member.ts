@@ -21,7 +21,7 @@ import { ClusterVersion } from "../consensus/cluster-version.ts";
 import { HealthMonitor } from "../consensus/health-monitor.ts";
 import { requestTimeoutMs, type Config } from "../config/config.ts";
 import { DEFAULT_PEER_URL } from "../config/flags.ts";
-import type { DataDir, Identity } from "../storage/data-dir.ts";
+import { type DataDir, type Identity, STORE_FORMAT } from "../storage/data-dir.ts";
 import type { Origin } from "../storage/origin.ts";
 import { SelfRemoval } from "./self-removal.ts";
 import { Admission } from "../admission/admission.ts";
@@ -338,7 +338,7 @@ export class Member implements Replica {
 
   /** The store format and the peer protocol that a release must support to run this member. */
   neededFormats(): Formats {
-    return { store: 2, protocol: neededProtocol(this) };
+    return { store: STORE_FORMAT, protocol: neededProtocol(this) };
   }
 
   leader(): MemberId {

@@ -12,6 +12,7 @@ import { lacksDiskSpace } from "../member/disk-watch.ts";
 import { exposeBudgets } from "./budgets.ts";
 import type { Member } from "../member/member.ts";
 import type { SlowRequests } from "../stats/slow-requests.ts";
+import { STORE_FORMAT } from "../storage/data-dir.ts";
 import { ownCommit } from "../../src/process/commit.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
 import type { Transfers } from "../stats/transfer-stats.ts";
@@ -263,7 +264,7 @@ function exposeStore(registry: Registry, member: Member): void {
   gauge(
     "store_format",
     "The store format that a release must read to open this member's data directory.",
-    () => 2,
+    () => STORE_FORMAT,
   );
   gauge(
     "store_converting",

@@ -8,7 +8,7 @@
  *   REMOVED                 only under an operator, after the member was removed from the cluster: it never starts again
  *   LOCK/                   held by the process that uses the directory (a LevelDB lock, released when the process ends)
  *   STORE                   name of the store directory in use: changes when a snapshot of a peer is installed
- *   store.<n>/              LevelDB, and in store format 2 the value files (node/member/store-format.ts)
+ *   store.<n>/              LevelDB and the value files
  *     ORIGIN                whether the store is a witness (origin.ts)
  *     DOUBT                 only if the store is outvoted, or must be kept when it is replaced (discard-store.ts)
  *   wal/                    the write-ahead log, unless --wal-dir puts it elsewhere
@@ -62,14 +62,10 @@ import {
   syncPathNow,
 } from "../../src/process/sync-directory.ts";
 
-/** The newest formats that this release reads. It reads all lower ones, too. */
+/** The formats that this release writes. It reads all lower ones, too. */
 const FORMATS = { log: 1, store: 2, snapshot: 1 } as const;
 
-/**
- * In format 1, LevelDB has all records. In format 2, large values may be in value files. The format applies to every `store.<n>`
- * in the data directory.
- */
-export type StoreFormat = 1 | 2;
+export const STORE_FORMAT: number = FORMATS.store;
 
 /**
  * The names of the entries that a member creates in member/ for its normal work. `.new` marks a draft that will replace a file.
@@ -199,14 +195,11 @@ export class DataDir {
     }
   }
 
-  /** Returns the store format from the file FORMAT, or 1 if none is recorded yet. */
-  readStoreFormat(): StoreFormat {
+  /** Writes the formats of this release to the file FORMAT, unless it has them. */
+  recordFormat(): void {
     const path = join(this.member, "FORMAT");
-    return isThere(path) && readJson(path)["store"] === 2 ? 2 : 1;
-  }
-
-  writeStoreFormat(store: StoreFormat): void {
-    this.#write("FORMAT", JSON.stringify({ ...FORMATS, store }));
+    if (!isThere(path) || readJson(path)["store"] !== STORE_FORMAT)
+      this.#write("FORMAT", JSON.stringify(FORMATS));
   }
 
   readIdentity(): Identity {
@@ -227,7 +220,7 @@ export class DataDir {
    * Writes or replaces the file IDENTITY. The first write completes the first start: until then, the directory counts as empty.
    */
   writeIdentity(identity: Identity): void {
-    if (!isThere(join(this.member, "FORMAT"))) this.writeStoreFormat(1);
+    this.recordFormat();
     this.#write(
       "IDENTITY",
       JSON.stringify({
@@ -253,13 +246,6 @@ export class DataDir {
     );
     if (only !== undefined && another === undefined) return join(this.member, only.name);
     throw new QuorateError("corruption", `${pointer} is damaged: it names no store`);
-  }
-
-  /**
-   * Whether there is a store beside the one in use: a snapshot that is being received, or an old store that a snapshot replaced.
-   */
-  get hasOtherStores(): boolean {
-    return entriesOf(this.member).filter(({ name }) => STORE_DIRECTORY.test(name)).length > 1;
   }
 
   /** Creates an empty directory for a snapshot of a peer, and deletes an incomplete earlier one. */

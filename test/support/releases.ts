@@ -27,8 +27,6 @@ export const SUPPORTED_RELEASES: readonly Release[] = releasesSince("a7650d3d");
 
 /** The first release has no standby and no archive, and its custom resources were not recorded. */
 export const LATER_RELEASES: readonly Release[] = releasesSince("9eda67a4");
-/** These know only store format 1. */
-export const FORMAT_1_RELEASES: readonly Release[] = ["ca9daa4", "9eda67a4"];
 
 export function releasesSince(first: Release): readonly Release[] {
   return RELEASES.slice(RELEASES.indexOf(first));

@@ -54,16 +54,17 @@ describe("the data directory", () => {
     assert.equal(new DataDir(directory.path, null).isRemoved, true);
   });
 
-  it("has store format 1 unless another is recorded, and keeps it when its identity changes", () => {
+  it("records store format 2, also in place of format 1", () => {
     using directory = scratch();
     const dir = new DataDir(directory.path, null);
     dir.prepare(silentLogger);
     dir.writeIdentity(identity);
-    const text = readFileSync(join(dir.member, "FORMAT"), "utf8");
-    assert.equal(text, '{"log":1,"store":1,"snapshot":1}\n', "as older releases wrote it");
-    dir.writeStoreFormat(2);
-    dir.writeIdentity({ ...identity, clusterId: 7n });
-    assert.equal(dir.readStoreFormat(), 2);
+    const path = join(dir.member, "FORMAT");
+    const current = '{"log":1,"store":2,"snapshot":1}\n';
+    assert.equal(readFileSync(path, "utf8"), current);
+    writeFileSync(path, current.replace("2", "1"));
+    dir.recordFormat();
+    assert.equal(readFileSync(path, "utf8"), current);
   });
 
   it("is rejected if it has a newer format", () => {

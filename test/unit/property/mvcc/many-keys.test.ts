@@ -1,5 +1,6 @@
 /** Ranges over several leaves of the index, with records in the cache, pending, in the backend, and in value files. */
 import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
 import { describe, it } from "node:test";
 import * as fc from "fast-check";
 import type { RangeQuery } from "../../../../src/mvcc/range.ts";
@@ -56,7 +57,7 @@ describe("a store of many keys with value files", () => {
     const fixture = await Fixture.open({ ...files, cacheBytesMax: 16 * 1024 });
     const model = new Model();
     await fill(fixture, model);
-    assert.ok(files.above.values.mayHaveFiles);
+    assert.ok(readdirSync(files.directory).some((name) => name.endsWith(".values")));
     await fc.assert(
       fc.property(query, async (asked) => {
         assert.deepEqual(showOutcome(await fixture.store.range(asked)), model.range(asked));
