@@ -292,10 +292,7 @@ async function startServing(
     endReclaiming();
     diagnostics.profiles?.close();
     member.states.onStopping();
-    if (mode === "graceful") {
-      await member.version.onStopping();
-      await transferLeadershipAway(member);
-    }
+    if (mode === "graceful") await transferLeadershipAway(member);
     const drainMs = mode === "graceful" ? DRAIN_MS : 0;
     await Promise.all([clients.drain(drainMs), member.forwarder.drain(drainMs), httpOnly.close()]);
     // From here on, the probes are answered from `status` again, as they were before the member ran.

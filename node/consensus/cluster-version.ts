@@ -27,8 +27,6 @@ export interface MinorVersion {
 const FIRST_CLUSTER_VERSION = "3.6.0";
 /** The first version of etcd whose database records its storage version. */
 const FIRST_WITH_STORAGE_VERSION: MinorVersion = { major: 3, minor: 6 };
-/** How long a member that stops waits until the end of a downgrade is in the log. */
-const STOP_MS_MAX = 1_000;
 const INT64_MAX = 2n ** 63n - 1n;
 
 /** Returns the cluster version as `major.minor.patch`. */
@@ -174,18 +172,6 @@ export class ClusterVersion {
       .finally(() => {
         this.#proposing = false;
       });
-  }
-
-  /**
-   * Called before this member stops. Ends the downgrade if all other members already serve the target version. They may run
-   * Quorate's first releases, which never end a downgrade themselves. Never rejects.
-   */
-  async onStopping(): Promise<void> {
-    const observed = this.#observe();
-    const others = observed.members.slice(1);
-    if (others.length === 0 || !isDowngradeComplete({ ...observed, members: others })) return;
-    const timeout = new Promise<void>((resolve) => setTimeout(resolve, STOP_MS_MAX).unref());
-    await Promise.race([this.#endDowngrade().catch(() => {}), timeout]);
   }
 
   #observe(): ObservedVersions {
