@@ -12,6 +12,7 @@ import type { MemberId } from "../../src/raft/types.ts";
 import type { CopyProgress } from "../stats/copy-progress.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
 import { discardStore } from "../storage/discard-store.ts";
+import { refusalForRoom } from "../storage/snapshot-room.ts";
 import { requestFor } from "../peer/dialer.ts";
 import { grpcJs } from "../peer/grpc-js.ts";
 import { makeHandshake, refusalOf } from "../peer/handshake.ts";
@@ -109,7 +110,7 @@ class FetchTarget implements SnapshotTarget {
     if (refused !== "") return refused;
     return position.index < this.#request.least
       ? "the snapshot ends before this member's log starts"
-      : "";
+      : refusalForRoom(this.#parts.dataDir, header.size);
   }
 
   async open(): Promise<{ readonly backend: Backend; readonly path: string }> {
