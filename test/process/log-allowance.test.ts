@@ -47,7 +47,7 @@ async function peakBesideSlowReader(entries: number, dataDir?: string): Promise<
     });
     await assert.rejects(
       async () => {
-        for await (const { entries: read } of reader) if (read.at(-1)?.index >= entries) break;
+        for await (const batch of reader) if (batch.firstIndex > entries / 2) break;
       },
       LogGoneError,
       `the log has grown to ${peakBytes / MIB} MiB`,
