@@ -7,7 +7,7 @@ import { PAUSE_MS_MAX } from "./excuses.ts";
 import { GrpcLine } from "./grpc-line.ts";
 import { JsonLine } from "./json-line.ts";
 import type { Ledger } from "./ledger.ts";
-import { type Ending, type Exchange, LEFT, type Line } from "./line.ts";
+import { type Ending, type Exchange, FAST, LEFT, type Line } from "./line.ts";
 import type { ClientPlan } from "./plan.ts";
 
 /** The pause after a call without an answer, so that errors and cancellations do not become a flood. */
@@ -42,9 +42,10 @@ export class Client {
     this.random = random;
     this.ledger = ledger;
     this.#port = port;
-    const route = { host: plan.host, port };
+    const { host, conduct, windowBytes, usesGzip } = plan;
+    const route = { host, port, speeds: conduct.kind === "slow" ? conduct.speeds : FAST };
     this.line =
-      plan.windowBytes === null ? new JsonLine(route) : new GrpcLine(route, plan.windowBytes);
+      windowBytes === null ? new JsonLine(route) : new GrpcLine(route, windowBytes, usesGzip);
   }
 
   /** The same client on a new connection. */

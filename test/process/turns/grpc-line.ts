@@ -3,6 +3,7 @@
  * send a cancellation together with its request, and tell why a stream is silent.
  */
 import { connect, type Socket } from "node:net";
+import { gzipSync } from "node:zlib";
 import { status } from "@grpc/grpc-js";
 import type { AnyMethod } from "../../../src/api/method.ts";
 import { deferred } from "../../../src/base/deferred.ts";
@@ -24,11 +25,13 @@ import {
   windowUpdate,
 } from "../../support/raw-client.ts";
 import { type Ending, type Exchange, type Halt, LEFT, type Line, type Route } from "./line.ts";
+import { Throttle } from "./throttle.ts";
 
 const END_STREAM = 1;
 const ACK = 1;
 const END_HEADERS = 4;
 const INITIAL_WINDOW_SIZE = 4;
+const COMPRESSED = 1;
 const NO_ERROR = 0;
 const CANCEL = 8;
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
@@ -60,6 +63,9 @@ export class GrpcLine implements Line {
   isLost = false;
   readonly #socket: Socket;
   readonly #receiveWindow: number;
+  readonly #usesGzip: boolean;
+  readonly #up: Throttle;
+  readonly #down: Throttle;
   readonly #decoder = new HpackDecoder(1 << 20);
   readonly #streams = new Map<number, Stream>();
   /** Streams that may have something to send, in the order of their turns. */
@@ -74,7 +80,10 @@ export class GrpcLine implements Line {
   #goaway = "";
   #hasLeft = false;
 
-  constructor({ host, port }: Route, receiveWindow: number) {
+  constructor({ host, port, speeds }: Route, receiveWindow: number, usesGzip: boolean) {
+    this.#usesGzip = usesGzip;
+    this.#up = new Throttle(speeds.sending, () => this.#pump());
+    this.#down = new Throttle(speeds.reading, () => this.#socket.resume());
     this.#receiveWindow = receiveWindow;
     this.#socket = connect({ host: "127.0.0.1", port, localAddress: host, noDelay: true });
     this.#socket.on("data", (chunk: Buffer) => this.#onBytes(chunk));
@@ -102,12 +111,13 @@ export class GrpcLine implements Line {
     };
     this.#nextId += 2;
     this.#streams.set(stream.id, stream);
+    const block = requestBlock(method.path, this.#usesGzip ? [["grpc-encoding", "gzip"]] : []);
     if (this.isLost) this.#end(stream, this.#hasLeft ? LEFT : this.#lose());
-    else this.#write(frame(FrameType.headers, END_HEADERS, stream.id, requestBlock(method.path)));
+    else this.#write(frame(FrameType.headers, END_HEADERS, stream.id, block));
     return {
       ended,
       send: (request, isLast) =>
-        this.#send(stream, message(method.encodeRequest(request as never)), isLast),
+        this.#send(stream, this.#toMessage(method.encodeRequest(request as never)), isLast),
       cancel: () => this.#cancel(stream),
       describe: () =>
         stream.unsent.length > 0
@@ -128,6 +138,11 @@ export class GrpcLine implements Line {
     }
     this.#pump();
     this.#flush();
+  }
+
+  speedUp(): void {
+    this.#up.lift();
+    this.#down.lift();
   }
 
   cancelAll(): void {
@@ -161,6 +176,10 @@ export class GrpcLine implements Line {
     this.#end(stream, LEFT);
   }
 
+  #toMessage(body: Uint8Array): Buffer {
+    return this.#usesGzip ? message(gzipSync(body, { level: 1 }), COMPRESSED) : message(body);
+  }
+
   #send(stream: Stream, bytes: Buffer, isLast: boolean): void {
     if (!this.#streams.has(stream.id)) return;
     stream.unsent = stream.unsent.length === 0 ? bytes : Buffer.concat([stream.unsent, bytes]);
@@ -173,11 +192,13 @@ export class GrpcLine implements Line {
   /** Gives each stream one frame in turn, for as long as the windows allow. */
   #pump(): void {
     for (const stream of this.#sending) {
-      if (this.#window <= 0 || this.#socket.writableNeedDrain) return;
+      if (this.#window <= 0 || this.#socket.writableNeedDrain || !this.#up.isOpen) return;
       this.#sending.delete(stream);
       const ready = stream.unsent.length - stream.withheldBytes;
-      const bytes = Math.min(ready, stream.window, this.#window, FRAME_PAYLOAD_BYTES_MAX);
+      const frameBytes = Math.min(FRAME_PAYLOAD_BYTES_MAX, this.#up.stepBytes);
+      const bytes = Math.min(ready, stream.window, this.#window, frameBytes);
       if (bytes <= 0) continue;
+      this.#up.pass(bytes);
       const flags = stream.hasLast && bytes === stream.unsent.length ? END_STREAM : 0;
       this.#write(frame(FrameType.data, flags, stream.id, stream.unsent.subarray(0, bytes)));
       stream.unsent = stream.unsent.subarray(bytes);
@@ -199,6 +220,8 @@ export class GrpcLine implements Line {
   }
 
   #onBytes(chunk: Buffer): void {
+    this.#down.pass(chunk.length);
+    if (!this.#down.isOpen) this.#socket.pause();
     let input = this.#input.length === 0 ? chunk : Buffer.concat([this.#input, chunk]);
     while (input.length >= FRAME_HEADER_BYTES) {
       const end = FRAME_HEADER_BYTES + input.readUIntBE(0, 3);

@@ -17,6 +17,7 @@ import { leaseGrantRequest } from "../../../src/api/gen/lease.ts";
 import { KV, Lease, Lock } from "../../../src/api/gen/methods.ts";
 import { type Client, isRetried } from "./client.ts";
 import type { Ending, Exchange } from "./line.ts";
+import { Order } from "./order.ts";
 import { type Job, LIST_FORMS, type ListForm, pick, SHELVES } from "./plan.ts";
 
 export type JobOf<Kind> = Extract<Job, { kind: Kind }>;
@@ -84,21 +85,39 @@ export async function repeat(
   await Promise.all(Array.from({ length: callers }, caller));
 }
 
-export function put(client: Client, stage: Stage, job: JobOf<"put">): Promise<void> {
-  return repeat(client, stage, job.callers, async () => {
-    const name = fresh("put/");
-    const options = { wasApplied: () => exists(stage, name) };
-    const onEnd = client.ledger.passing.begin(client.plan, job.keys * job.bytes);
-    const single = putRequest({ key: Buffer.from(name), value: FILLER.subarray(0, job.bytes) });
-    const response = await (job.keys === 1
-      ? client.call(KV.put, single, options)
-      : client.call(
-          KV.txn,
-          txnRequest({ success: putOps(name, 0, job.keys, job.bytes) }),
-          options,
-        ));
-    onEnd(response !== null);
-  });
+export async function put(client: Client, stage: Stage, job: JobOf<"put">): Promise<void> {
+  const order = new Order(client, job.callers);
+  const write = async (keys: number, bytes: number): Promise<void> => {
+    const onEnds = [client.ledger.passing.begin(client.plan, keys * bytes), order.begin()];
+    const isAnswered = await putOnce(client, stage, job.keys > 1 ? keys : null, bytes);
+    for (const onEnd of onEnds) onEnd(isAnswered);
+  };
+  // The others go on while the odd write waits, so that a slow machine also has enough calls to show that it starves.
+  let extraCalls = order.starvingCalls;
+  const isLoading = (): boolean => stage.isLoading() || extraCalls-- > 0;
+  const others = repeat(client, { ...stage, isLoading }, job.callers, () =>
+    write(job.keys, job.bytes),
+  );
+  const { oddBytes } = job;
+  if (oddBytes !== undefined) await repeat(client, stage, 1, () => write(1, oddBytes));
+  extraCalls = 0;
+  await others;
+}
+
+/** Makes a transaction with `txnKeys` puts, or a plain put if that is null. Returns whether the call was answered. */
+export async function putOnce(
+  client: Client,
+  stage: Stage,
+  txnKeys: number | null,
+  bytes: number,
+): Promise<boolean> {
+  const name = fresh("put/");
+  const options = { wasApplied: () => exists(stage, name) };
+  const single = putRequest({ key: Buffer.from(name), value: FILLER.subarray(0, bytes) });
+  const response = await (txnKeys === null
+    ? client.call(KV.put, single, options)
+    : client.call(KV.txn, txnRequest({ success: putOps(name, 0, txnKeys, bytes) }), options));
+  return response !== null;
 }
 
 export function pace(client: Client, stage: Stage): Promise<void> {
@@ -121,7 +140,7 @@ export function browse(client: Client, stage: Stage): Promise<void> {
   );
 }
 
-async function listOnce(
+export async function listOnce(
   client: Client,
   stage: Stage,
   shelf: number,

@@ -5,13 +5,27 @@ import { MESSAGES } from "../../../src/api/gen/registry.ts";
 import type { AnyMessage, AnyMethod } from "../../../src/api/method.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 import { deferred } from "../../../src/base/deferred.ts";
-import { type Ending, type Exchange, type Halt, LEFT, type Line, OK, type Route } from "./line.ts";
+import {
+  type Ending,
+  type Exchange,
+  FAST,
+  type Halt,
+  LEFT,
+  type Line,
+  OK,
+  type Route,
+} from "./line.ts";
+import { Throttle } from "./throttle.ts";
 
 type Fields = Record<string, unknown>;
 
 interface Call {
   readonly request: ClientRequest;
   readonly onEnd: (ending: Ending) => void;
+  readonly up: Throttle;
+  readonly down: Throttle;
+  /** The end of the body that waits for a slow link. */
+  unsent: string;
   response: IncomingMessage | null;
   /** The end of the body that a halt holds back. */
   withheld: string | null;
@@ -19,7 +33,7 @@ interface Call {
 
 export class JsonLine implements Line {
   isLost = false;
-  readonly #route: Route;
+  #route: Route;
   readonly #agent = new Agent({ keepAlive: true });
   readonly #calls = new Set<Call>();
   #halt: Halt | null = null;
@@ -30,10 +44,18 @@ export class JsonLine implements Line {
 
   open(method: AnyMethod, onResponse: (response: object) => void): Exchange {
     const { promise: ended, resolve: onEnd } = deferred<Ending>();
-    const { host: localAddress, port } = this.#route;
+    const { host: localAddress, port, speeds } = this.#route;
     const target = { host: "127.0.0.1", port, localAddress, path: method.rest[0] };
     const request = post({ ...target, method: "POST", agent: this.#agent });
-    const call: Call = { request, onEnd, response: null, withheld: null };
+    const call: Call = {
+      request,
+      onEnd,
+      up: new Throttle(speeds.sending, () => this.#pump(call)),
+      down: new Throttle(speeds.reading, () => call.response?.resume()),
+      unsent: "",
+      response: null,
+      withheld: null,
+    };
     this.#calls.add(call);
     // Otherwise the agent would connect again, and a frozen client would never read the response.
     if (this.isLost) this.#cancel(call);
@@ -47,7 +69,10 @@ export class JsonLine implements Line {
       send: (message) => {
         const body = JSON.stringify(toJson(typeOf(method.requestType), message as Fields));
         request.setHeader("content-length", body.length);
-        if (this.#halt !== "sending") return void request.end(body);
+        if (this.#halt !== "sending") {
+          call.unsent = body;
+          return this.#pump(call);
+        }
         request.write(body.slice(0, body.length >> 1));
         call.withheld = body.slice(body.length >> 1);
       },
@@ -67,6 +92,14 @@ export class JsonLine implements Line {
     }
   }
 
+  speedUp(): void {
+    this.#route = { ...this.#route, speeds: FAST };
+    for (const { up, down } of this.#calls) {
+      up.lift();
+      down.lift();
+    }
+  }
+
   cancelAll(): void {
     for (const call of this.#calls) this.#cancel(call);
   }
@@ -75,6 +108,16 @@ export class JsonLine implements Line {
     this.isLost = true;
     this.cancelAll();
     this.#agent.destroy();
+  }
+
+  #pump(call: Call): void {
+    while (call.unsent !== "" && call.up.isOpen && this.#calls.has(call)) {
+      const step = call.unsent.slice(0, call.up.stepBytes);
+      call.unsent = call.unsent.slice(step.length);
+      call.up.pass(step.length);
+      if (call.unsent === "") call.request.end(step);
+      else call.request.write(step);
+    }
   }
 
   #end(call: Call, ending: Ending): void {
@@ -102,6 +145,8 @@ export class JsonLine implements Line {
       this.#end(call, { code, text: String(error["message"]) });
     };
     response.setEncoding("latin1").on("data", (text: string) => {
+      call.down.pass(text.length);
+      if (!call.down.isOpen) response.pause();
       const [first = "", ...others] = text.split("\n");
       unfinished += first;
       for (const next of others) {

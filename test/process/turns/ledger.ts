@@ -1,14 +1,18 @@
 /** Collects what the clients of one round experience, and names the rules that this breaks. */
 import type { ResponseHeader } from "../../../src/api/gen/header.ts";
+import { HELD_LAPS_MAX, type Held } from "./bystander.ts";
 import type { Attempt, Excuses } from "./excuses.ts";
 import type { Ending } from "./line.ts";
+import { type Overtaken, OVERTAKEN_TIMES_MAX } from "./order.ts";
 import { PASSED_COST_MAX, PASSED_LAPS_MAX, Passing } from "./passing.ts";
-import type { ClientPlan, Plan } from "./plan.ts";
+import { type ClientPlan, isSlow, type Plan } from "./plan.ts";
 
 const RULES = {
   error: "a client that reads and finishes its requests gets no error",
   silence: "every call is answered, and every open stream can send",
   turns: "a light client is not starved beside a heavy one",
+  slow: "a slow client slows only itself",
+  order: "the calls of one method on one connection begin in their order of arrival",
   compacted: "only a compaction that has reached a watcher ends it as compacted",
   events: "a watcher gets every event once, and in order",
   content: "a response is complete",
@@ -40,8 +44,11 @@ interface Finding {
 }
 
 export class Ledger {
+  readonly plan: Plan;
   readonly excuses: Excuses;
   readonly passing: Passing;
+  readonly overtaken: Overtaken[] = [];
+  readonly held: Held[] = [];
   readonly waits: Set<Wait> = new Set();
   /** The acknowledged revisions of the watched keys. */
   readonly changes: Map<number, { readonly events: number; readonly isDelete: boolean }> =
@@ -52,12 +59,11 @@ export class Ledger {
   compactedRevision = 0;
   answers = 0;
   events = 0;
-  readonly #plan: Plan;
   readonly #failures: Failure[] = [];
   readonly #findings = new Map<string, Finding>();
 
   constructor(plan: Plan, excuses: Excuses) {
-    this.#plan = plan;
+    this.plan = plan;
     this.excuses = excuses;
     this.passing = new Passing(plan);
   }
@@ -93,9 +99,25 @@ export class Ledger {
       const calls = [...new Set(alike.map(({ call }) => call))].join(", ");
       for (const { client } of alike) this.report("error", client, `${calls} ended with ${text}`);
     }
-    const passed = this.passing.passed.filter((each) => !this.excuses.isDisturbed(each));
-    const most = { cost: 0, laps: 0 };
-    for (const { client, cost, laps } of passed) {
+    const isJudged = (attempt: Attempt): boolean => !this.excuses.isDisturbed(attempt);
+    const most = { cost: 0, laps: 0, times: 0, heldLaps: 0 };
+    for (const { client, overtakers, times } of this.overtaken.filter(isJudged)) {
+      if (times > OVERTAKEN_TIMES_MAX)
+        this.report("order", client, `a write was overtaken by ${overtakers} later ones`);
+      most.times = Math.max(most.times, times);
+    }
+    const slow = this.plan.clients.filter(isSlow);
+    for (const { call, laps } of this.held.filter(isJudged)) {
+      if (laps > HELD_LAPS_MAX)
+        for (const client of [slow[0], slow.at(-1)])
+          this.report(
+            "slow",
+            client ?? null,
+            `${call} waited for ${laps} laps beside ${slow.length} slow clients`,
+          );
+      most.heldLaps = Math.max(most.heldLaps, laps);
+    }
+    for (const { client, cost, laps } of this.passing.passed.filter(isJudged)) {
       if (cost > PASSED_COST_MAX || laps > PASSED_LAPS_MAX)
         this.report("turns", client, `a put was passed by ${laps} laps, and a cost of ${cost}`);
       most.cost = Math.max(most.cost, cost);
@@ -106,10 +128,12 @@ export class Ledger {
       `${this.events} events`,
       `${this.#failures.length - faults.length} excused errors`,
       `light puts passed by up to ${most.laps} of ${this.passing.laps} laps and a cost of ${most.cost}`,
+      `writes overtaken up to ${most.times} times by each caller`,
+      `${this.held.length} calls beside ${slow.length} slow clients held for up to ${most.heldLaps} laps`,
     ].join(", ");
     const findings = [...this.#findings.values()].map(({ text, count, clients }) => {
       const shown = [...clients].slice(0, CLIENTS_SHOWN).map((each) => JSON.stringify(each));
-      const head = `seed ${this.#plan.seed} breaks the rule: ${text} (${count} times)`;
+      const head = `seed ${this.plan.seed} breaks the rule: ${text} (${count} times)`;
       return [head, ...shown].join("\n    client ");
     });
     return { figures, findings };

@@ -34,13 +34,24 @@ export interface Line {
   open(method: AnyMethod, onResponse: (response: object) => void): Exchange;
   /** Null ends the halt. */
   halt(halt: Halt | null): void;
+  /** Makes a slow link fast. */
+  speedUp(): void;
   /** Cancels all open calls, and keeps the connection. */
   cancelAll(): void;
   close(): void;
 }
 
+/** The bytes per second of one connection. */
+export interface Speeds {
+  readonly sending: number;
+  readonly reading: number;
+}
+
+export const FAST: Speeds = { sending: Infinity, reading: Infinity };
+
 export interface Route {
   /** The client's own loopback address. */
   readonly host: string;
   readonly port: number;
+  readonly speeds: Speeds;
 }

@@ -75,13 +75,15 @@ function isOwedTurns(client: ClientPlan, all: readonly ClientPlan[]): boolean {
 
 function isLight({ jobs: [job, ...more] }: ClientPlan): boolean {
   if (more.length > 0 || job?.kind !== "put") return job?.kind === "pace";
-  return job.callers * job.keys * (WRITE_COST + job.bytes) <= LIGHT_COST;
+  return job.callers * job.keys * (WRITE_COST + job.bytes) + (job.oddBytes ?? 0) <= LIGHT_COST;
 }
 
 /** A large request that stops halfway keeps its room until a timeout. Meanwhile small requests may pass large ones. */
 function canHoldRoom({ conduct, jobs }: ClientPlan): boolean {
   if (conduct.kind !== "freezes" || conduct.halt === "reading") return false;
   return jobs.some(
-    (job) => (job.kind === "put" || job.kind === "churn") && job.keys * job.bytes > 4_000,
+    (job) =>
+      "oddBytes" in job ||
+      ((job.kind === "put" || job.kind === "churn") && job.keys * job.bytes > 4_000),
   );
 }

@@ -1,6 +1,6 @@
 /** Turns a seed into the budgets, the clients, and the sickness of one round. */
 import { Prng } from "../../../src/base/prng.ts";
-import type { Halt } from "./line.ts";
+import type { Halt, Speeds } from "./line.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -10,6 +10,8 @@ export const LOAD_MS = 5_000;
 const JOB_BYTES_MAX = 24 * MIB;
 /** Beyond this many callers, further jobs stay small. Otherwise this process would be what all calls wait for. */
 const CALLERS_MAX = 2_500;
+/** Linux tells a sender of room once a third of the socket's buffer is free. On loopback, that buffer grows to 4 MiB. */
+const SOCKET_STEP_BYTES = 1.5 * MIB;
 
 /** Keys that are written once, for the lists. */
 export const SHELVES = [
@@ -17,11 +19,12 @@ export const SHELVES = [
   { count: 200, bytes: 2_000 },
   { count: 30, bytes: 100_000 },
   { count: 6, bytes: 1_000_000 },
+  { count: 4_500, bytes: 900 },
 ] as const;
 
 export type Job =
-  /** With more than one key, each call is a transaction. */
-  | { kind: "put"; callers: number; keys: number; bytes: number }
+  /** With more than one key, each call is a transaction. With `oddBytes`, one more caller writes a value of that size. */
+  | { kind: "put"; callers: number; keys: number; bytes: number; oddBytes?: number }
   /** "txn" also writes. So does "excess", whose sorted reads pass the documented limit of a response. */
   | { kind: "list"; callers: number; shelf: number; form: ListForm }
   /** Fills a prefix and deletes it, again and again. */
@@ -34,11 +37,17 @@ export type Job =
   | { kind: "browse" }
   /** Puts one small value after another. See passing.ts. */
   | { kind: "pace" }
+  /** Makes lists and larger writes while only slow clients are at work. See bystander.ts. */
+  | { kind: "bystand" }
   /** Lists on a new connection each time, and often closes it before the response. */
   | { kind: "visit"; shelf: number };
 
 export const LIST_FORMS = ["range", "sorted", "stream", "txn"] as const;
 export type ListForm = (typeof LIST_FORMS)[number] | "excess";
+
+export function formsOf(isJson: boolean): ListForm[] {
+  return LIST_FORMS.filter((form) => !isJson || form !== "stream");
+}
 
 interface WatchOptions {
   prevKv: boolean;
@@ -49,6 +58,8 @@ interface WatchOptions {
 
 export type Conduct =
   | { kind: "steady" }
+  /** Has a slow link until the load ends, and never stops. */
+  | { kind: "slow"; speeds: Speeds }
   /** Stops often, for less than a second. */
   | { kind: "pauses"; halt: Halt }
   /** Cancels this share of its calls. */
@@ -63,6 +74,8 @@ export interface ClientPlan {
   host: string;
   /** The receive window of a gRPC stream. Null for a client of the JSON API. */
   windowBytes: number | null;
+  /** Whether its gRPC requests are compressed. */
+  usesGzip: boolean;
   /** A stream of renewals and a watch stream, which have sent this much before the load. */
   session: { sentBytes: number; isBusy: boolean } | null;
   startMs: number;
@@ -83,8 +96,14 @@ export interface Plan {
   seed: number;
   proposalBytes: number;
   responseBytes: number;
+  /** How long a member waits for a client that has stopped. */
+  patienceSeconds: number;
   sickness: SicknessPlan | null;
   clients: ClientPlan[];
+}
+
+export function isSlow({ conduct }: ClientPlan): boolean {
+  return conduct.kind === "slow";
 }
 
 export function pick<T>(random: Prng, choices: readonly T[]): T {
@@ -109,7 +128,6 @@ export function planRound(seed: number): Plan {
     const client = planClient(random.fork(job.kind), clients.length, crowded, mix);
     clients.push({ ...client, conduct: { kind: "steady" }, jobs: [job], ...fields });
   };
-  if (kinds.includes("watch")) add(planJob(random, "churn", false));
   if (random.chance(0.2)) add({ kind: "compact" });
   // Heavy clients mostly cancel calls that still wait. This one also cancels those that are served at once.
   add({ kind: "browse" }, { conduct: { kind: "cancels", share: 0.9 }, windowBytes: MIB });
@@ -126,10 +144,36 @@ export function planRound(seed: number): Plan {
     fromMs: random.chance(0.75) ? null : random.between(0, 1_500),
     untilMs: random.between(LOAD_MS - 1_500, LOAD_MS + 4_000),
   };
+  // One connection with writes of very different sizes shows whether they keep their order.
+  if (random.chance(0.6)) {
+    const [callers, bytes] = [random.between(50, 350), pick(random, [20, 1_000, 3_500])];
+    const oddBytes = pick(random, ODD_BYTES);
+    add({ kind: "put", keys: 1, callers, bytes, oddBytes }, { windowBytes: MIB });
+  }
+  // Others wait for a frozen client until the member's patience ends.
+  const mayBePatient = clients.every(({ conduct }) => conduct.kind !== "freezes");
+  const patienceSeconds = mayBePatient && random.chance(0.7) ? 20 : 2;
+  const groups = pick(random, [0, 1, 1, 2, 2]);
+  for (let group = 1; group <= groups; group++) {
+    const slow = planSlowClient(random.fork(`slow ${group}`), crowded, patienceSeconds);
+    const isOneHost = random.chance(0.25);
+    for (let at = pick(random, [1, 2, 4, 8]); at > 0; at--) {
+      const host = `127.0.${group}.${isOneHost ? 1 : at}`;
+      clients.push({ ...slow, name: `c${clients.length}`, host });
+    }
+  }
+  if (clients.some(({ jobs }) => jobs.some(({ kind }) => kind === "watch")))
+    add(planJob(random, "churn", false));
+  if (groups > 0) {
+    const plain = { usesGzip: false, session: null };
+    add({ kind: "bystand" }, { ...plain, host: "127.0.0.96", windowBytes: MIB });
+    add({ kind: "bystand" }, { ...plain, host: "127.0.0.97", windowBytes: null });
+  }
   return {
     seed,
     proposalBytes: pick(random, [1, 1, 2, 4]) * MIB,
     responseBytes: pick(random, [1, 2, 4, 8, 32]) * MIB,
+    patienceSeconds,
     sickness: random.chance(0.5) ? sickness : null,
     clients,
   };
@@ -157,14 +201,20 @@ const KINDS = [
   "churn",
   "lock",
 ] as const;
+const ODD_BYTES = [8_000, 100_000] as const;
+const SLOW_KINDS = ["put", "put", "put", "list", "list", "list", "list", "watch"] as const;
 const CONDUCTS = ["pauses", "cancels", "freezes"] as const;
 
 interface Mix {
   readonly kinds: readonly Job["kind"][];
-  readonly conducts: readonly Conduct["kind"][];
+  readonly conducts: readonly (typeof CONDUCTS)[number][];
 }
 
-function planConduct(random: Prng, kind: Conduct["kind"], jobs: readonly Job[]): Conduct {
+function planConduct(
+  random: Prng,
+  kind: Exclude<Conduct["kind"], "slow">,
+  jobs: readonly Job[],
+): Conduct {
   const isSending = jobs.some((job) => job.kind !== "watch");
   const halt = pick<Halt>(random, ["process", isSending ? "sending" : "reading", "reading"]);
   switch (kind) {
@@ -181,16 +231,18 @@ function planConduct(random: Prng, kind: Conduct["kind"], jobs: readonly Job[]):
 
 function planClient(random: Prng, at: number, member: number, mix: Mix): ClientPlan {
   const isJson = random.chance(0.2);
+  const usesGzip = !isJson && random.chance(0.2);
   const jobs = Array.from({ length: pick(random, [1, 1, 1, 2]) }, () =>
-    planJob(random, random.chance(0.05) ? "visit" : pick(random, mix.kinds), isJson),
+    planJob(random, random.chance(0.05) ? "visit" : pick(random, mix.kinds), isJson, usesGzip),
   );
-  const conduct = planConduct(random, pick(random, ["steady", ...mix.conducts]), jobs);
+  const conduct = planConduct(random, pick(random, ["steady", ...mix.conducts] as const), jobs);
   const session = { sentBytes: pick(random, [0, 6_000, 20_000]), isBusy: random.chance(0.5) };
   return {
     name: `c${at}`,
     member,
     host: `127.0.0.${random.chance(0.2) ? 2 : 10 + at}`,
     windowBytes: isJson ? null : pick(random, [64 * KIB, MIB, 16 * MIB]),
+    usesGzip,
     session: !isJson && random.chance(0.6) ? session : null,
     startMs: random.between(0, LOAD_MS / 4),
     conduct,
@@ -198,7 +250,46 @@ function planClient(random: Prng, at: number, member: number, mix: Mix): ClientP
   };
 }
 
-function planJob(random: Prng, kind: Job["kind"], isJson: boolean): Job {
+/** Its calls are large enough to take many seconds on a slow link. */
+function planSlowJob(
+  random: Prng,
+  kind: (typeof SLOW_KINDS)[number],
+  isJson: boolean,
+  callers: number,
+): Job {
+  if (kind === "watch") return planJob(random, kind, isJson);
+  if (kind === "put") return { kind, callers, keys: 1, bytes: pick(random, [300_000, 1_000_000]) };
+  const form = pick(random, ["range", ...formsOf(isJson)] as const);
+  return { kind, callers, form, shelf: pick(random, [2, 3, 4, 4]) };
+}
+
+function planSlowClient(random: Prng, member: number, patienceSeconds: number): ClientPlan {
+  const kind = pick(random, SLOW_KINDS);
+  // A reader can be really slow only with a small window: see `stepBytes`.
+  const isJson = random.chance(kind === "put" ? 0.5 : 0.2);
+  const grpcWindowBytes = random.chance(0.7) ? 64 * KIB : pick(random, [MIB, 16 * MIB]);
+  const windowBytes = isJson ? null : grpcWindowBytes;
+  const callers = pick(random, [1, 1, 4]);
+  // A member sees a reader's progress only in steps: when a stream's window is returned, or when the socket has room again.
+  const stepBytes = Math.min(SOCKET_STEP_BYTES, (callers * (windowBytes ?? Infinity)) / 4);
+  const speeds = {
+    sending: pick(random, [25_000, 100_000]),
+    reading: Math.max(pick(random, [200_000, 400_000]), (4 * stepBytes) / patienceSeconds),
+  };
+  return {
+    name: "",
+    member,
+    host: "",
+    windowBytes,
+    usesGzip: false,
+    session: null,
+    startMs: 0,
+    conduct: { kind: "slow", speeds },
+    jobs: [planSlowJob(random, kind, isJson, callers)],
+  };
+}
+
+function planJob(random: Prng, kind: Job["kind"], isJson: boolean, usesGzip: boolean = false): Job {
   const callersFor = (bytes: number, choices: readonly number[]): number => {
     const most = isJson ? Math.min(40, JOB_BYTES_MAX / 2 / bytes) : JOB_BYTES_MAX / bytes;
     return Math.ceil(Math.min(pick(random, choices), most));
@@ -208,15 +299,20 @@ function planJob(random: Prng, kind: Job["kind"], isJson: boolean): Job {
     case "put": {
       const bytes = pick(random, [20, 1_000, 3_500, 3_500, 10_000, 100_000, 1_000_000]);
       const keys = bytes <= 10_000 && random.chance(0.25) ? pick(random, [8, 128]) : 1;
-      return { kind, keys, bytes, callers: callersFor(keys * (bytes + 300), [1, 30, 600, 2_000]) };
+      // Compressed requests are small on the wire, so a client can have more of them under way.
+      const callBytes = (keys * (bytes + 300)) / (usesGzip ? 4 : 1);
+      const job = {
+        kind,
+        keys,
+        bytes,
+        callers: callersFor(callBytes, [1, 30, 600, 2_000]),
+      };
+      return random.chance(0.6) ? { ...job, oddBytes: pick(random, ODD_BYTES) } : job;
     }
     case "list": {
       if (!isJson && random.chance(0.04)) return { kind, shelf: 3, form: "excess", callers: 1 };
       const { count, bytes } = SHELVES[shelf] ?? SHELVES[0];
-      const form = pick(
-        random,
-        LIST_FORMS.filter((each) => !isJson || each !== "stream"),
-      );
+      const form = pick(random, formsOf(isJson));
       return { kind, shelf, form, callers: callersFor(count * bytes, [1, 4, 20, 100]) };
     }
     case "churn": {
@@ -240,6 +336,7 @@ function planJob(random: Prng, kind: Job["kind"], isJson: boolean): Job {
     case "visit":
       return { kind, shelf };
     case "browse":
+    case "bystand":
     case "compact":
     case "pace":
       return { kind };

@@ -9,6 +9,7 @@ import { findLeader } from "../../support/client.ts";
 import { commandOf, type Member } from "../../support/cluster.ts";
 import { type Bout, Sickness } from "../../support/sickness.ts";
 import { until } from "../../support/tools.ts";
+import { bystand } from "./bystander.ts";
 import { Client } from "./client.ts";
 import { ELECTION_MS, Excuses } from "./excuses.ts";
 import {
@@ -26,7 +27,7 @@ import {
 import { Ledger } from "./ledger.ts";
 import { checkCalls, checkConnections, PRELOAD, takeCensus } from "./leftovers.ts";
 import { PASSED_LAPS_MAX } from "./passing.ts";
-import { type ClientPlan, type Job, LOAD_MS, type Plan, SHELVES } from "./plan.ts";
+import { type ClientPlan, isSlow, type Job, LOAD_MS, type Plan, SHELVES } from "./plan.ts";
 import { Session } from "./session.ts";
 import { watch } from "./watchers.ts";
 
@@ -38,6 +39,7 @@ const OBSERVER: ClientPlan = {
   member: 0,
   host: "127.0.0.1",
   windowBytes: 1024 * 1024,
+  usesGzip: false,
   session: null,
   startMs: 0,
   conduct: { kind: "steady" },
@@ -52,7 +54,7 @@ export async function runRound(plan: Plan, onFigures: (line: string) => void): P
     `--election-timeout=${ELECTION_MS}`,
     `--proposal-budget-bytes=${plan.proposalBytes}`,
     `--response-budget-bytes=${plan.responseBytes}`,
-    "--grpc-keepalive-timeout=2s",
+    `--grpc-keepalive-timeout=${plan.patienceSeconds}s`,
   ];
   await Sickness.use({ product: "quorate", members: 3, command, flags }, async (sickness) => {
     const { members } = sickness.cluster;
@@ -78,6 +80,8 @@ function runJob(client: Client, stage: Stage, job: Job): Promise<void> {
       return list(client, stage, job);
     case "browse":
       return browse(client, stage);
+    case "bystand":
+      return bystand(client, stage);
     case "churn":
       return churn(client, stage, job);
     case "watch":
@@ -95,6 +99,15 @@ function runJob(client: Client, stage: Stage, job: Job): Promise<void> {
 
 function freezes({ conduct }: ClientPlan): boolean {
   return conduct.kind === "freezes";
+}
+
+function bystands({ jobs }: ClientPlan): boolean {
+  return jobs[0]?.kind === "bystand";
+}
+
+/** These clients begin before the load, so that nothing but slow clients can hold up a bystander. */
+function isEarly(plan: ClientPlan): boolean {
+  return isSlow(plan) || plan.jobs[0]?.kind === "pace" || bystands(plan);
 }
 
 class Round {
@@ -165,11 +178,16 @@ class Round {
   /** Frozen clients stay frozen until the others are done, so that a member cannot count on their return. */
   async #load(): Promise<void> {
     void this.#keepDisksBusy();
+    const [begun, loaded] = [deferred<void>(), deferred<void>()];
+    const work = this.#startClients(begun.promise, loaded.promise);
+    const probes = [...work].filter(([{ plan }]) => bystands(plan)).map(([, done]) => done);
+    if (!(await this.#settle(Promise.all(probes), bystands))) return;
     await this.#scheduleSickness();
-    const loaded = this.#awaitEnoughLoad();
-    const work = this.#startClients(loaded);
-    await loaded;
+    begun.resolve();
+    await this.#awaitEnoughLoad();
+    loaded.resolve();
     this.#isLoading = false;
+    for (const { line } of this.#clients) line.speedUp();
     const finish = (clients: readonly Client[]): Promise<unknown> =>
       Promise.all(
         clients.map(async (client) => {
@@ -190,12 +208,13 @@ class Round {
   /** On a slow machine the load takes longer, so that a starved client still shows. */
   async #awaitEnoughLoad(): Promise<void> {
     const endMs = performance.now() + 2.5 * LOAD_MS;
-    const isEnough = (): boolean => this.ledger.passing.laps >= 2 * PASSED_LAPS_MAX;
+    const endLaps = this.ledger.passing.laps + 2 * PASSED_LAPS_MAX;
+    const isEnough = (): boolean => this.ledger.passing.laps >= endLaps;
     for (await sleep(LOAD_MS); !isEnough() && performance.now() < endMs;) await sleep(100);
   }
 
   /** Returns, for each client, a promise of the end of its jobs. */
-  #startClients(loaded: Promise<void>): Map<Client, Promise<unknown>> {
+  #startClients(begun: Promise<void>, loaded: Promise<void>): Map<Client, Promise<unknown>> {
     const written = deferred<void>();
     const stage: Stage = {
       isLoading: () => this.#isLoading,
@@ -207,12 +226,13 @@ class Round {
     const work = new Map<Client, Promise<unknown>>();
     for (const client of this.#clients) {
       const { plan } = client;
-      const started = sleep(plan.startMs);
+      const started = isEarly(plan) ? Promise.resolve() : begun.then(() => sleep(plan.startMs));
       const jobs = plan.jobs.map((job) => started.then(() => runJob(client, stage, job)));
       if (!freezes(plan)) writers.push(...jobs.filter((_, at) => plan.jobs[at]?.kind === "churn"));
       const session = plan.session?.isBusy === true ? this.#sessions.get(client) : undefined;
+      const busy = started.then(() => session?.keepBusy(stage));
       const conduct = started.then(() => client.behave(stage.isLoading));
-      work.set(client, Promise.all([...jobs, conduct, session?.keepBusy(stage)]));
+      work.set(client, Promise.all([...jobs, conduct, busy]));
     }
     void Promise.all(writers).then(() => written.resolve());
     return work;
