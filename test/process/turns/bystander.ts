@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "./client.ts";
 import type { Attempt } from "./excuses.ts";
 import { listOnce, putOnce, type Stage } from "./jobs.ts";
-import { type ClientPlan, formsOf, isSlow, type Plan } from "./plan.ts";
+import { formsOf } from "./plan.ts";
 
 export const HELD_LAPS_MAX = 60;
 /** The slow calls are under way by then. */
@@ -22,17 +22,12 @@ export interface Held extends Attempt {
 
 /** Makes each kind of call twice. If one is held up for too long, it ends early, and leaves that call to the load. */
 export async function bystand(client: Client, stage: Stage): Promise<void> {
-  const round = client.ledger.plan;
   const { ledger, plan } = client;
   const { passing } = ledger;
   const isJson = plan.windowBytes === null;
-  const slow = round.clients.filter(isSlow);
-  // The slow clients, both bystanders, and the pacer can have a part of the budget.
-  const lightBytes = round.proposalBytes / 4 / (slow.length + 3);
   const calls = new Map<string, () => Promise<unknown>>();
   for (const bytes of PUT_BYTES)
-    if (!fillsProposals(round, slow) || 2 * bytes <= lightBytes)
-      calls.set(`a put of ${bytes} bytes`, () => putOnce(client, stage, null, bytes));
+    calls.set(`a put of ${bytes} bytes`, () => putOnce(client, stage, null, bytes));
   for (const form of formsOf(isJson))
     calls.set(`a list (${form})`, () => listOnce(client, stage, SHELF, form));
   while (stage.isLoading() && passing.laps < HEAD_START_LAPS) await sleep(20);
@@ -47,14 +42,4 @@ export async function bystand(client: Client, stage: Stage): Promise<void> {
     ledger.held.push({ ...attempt, call, laps: passing.laps - beganLaps });
     if (isOverdue()) return;
   }
-}
-
-/** A gRPC message keeps room for all its bytes while it arrives. If such messages fill the budget, only light clients pass. */
-function fillsProposals({ proposalBytes }: Plan, slow: readonly ClientPlan[]): boolean {
-  const jobs = slow.filter(({ windowBytes }) => windowBytes !== null).flatMap(({ jobs }) => jobs);
-  const bytes = jobs.reduce(
-    (sum, job) => sum + (job.kind === "put" ? job.callers * job.bytes : 0),
-    0,
-  );
-  return 2 * bytes > proposalBytes;
 }
