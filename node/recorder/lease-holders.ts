@@ -30,8 +30,6 @@ const KEYS_MAX = 16;
 const KEY_BYTES_MAX = 2_048;
 /** The size limit of `#revokers`. It needs one, because a revocation that fails leaves its entry behind. */
 const REVOKERS_MAX = 10_000;
-/** All clients of a Unix socket have this address, so the end of one such connection does not show which client has left. */
-const NO_ADDRESS = ":0";
 /** Stands for a client that is not known. */
 const UNKNOWN_CLIENT = new ClientConnection(0n, "", "");
 /** The remaining seconds of a lease that has ended. */
@@ -82,7 +80,7 @@ export class LeaseHolders {
 
   onDisconnected(address: string): void {
     const connection = this.#connections.get(address);
-    if (connection === undefined || address === NO_ADDRESS) return;
+    if (connection === undefined) return;
     this.#connections.delete(address);
     connection.closedMs = performance.now();
     this.#news.queueClosedConnection(connection);

@@ -103,7 +103,7 @@ class Period {
 export class Writers {
   readonly #sizeOf: (key: Key) => number | null;
   readonly #places = new Places();
-  /** Caches the last caller at each address. A proxy or a Unix socket has many callers at one address. */
+  /** Caches the last caller at each address. A proxy has many callers at one address. */
   readonly #callers = new Map<string, Caller>();
   #current: Period;
   #previous: Period;

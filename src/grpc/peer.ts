@@ -11,10 +11,14 @@ export function plainAddress(address: string): string {
   return address.replace(/^::ffff:(?=\d+\.)/, "");
 }
 
-/** `host:port` of the other end, with IPv6 addresses in brackets. */
+/**
+ * `host:port` of the other end, with IPv6 addresses in brackets. It identifies the connection, so a client of a Unix socket,
+ * whose host is empty, has the file descriptor in place of a port.
+ */
 export function addressOf(socket: Socket): string {
   const address = plainAddress(socket.remoteAddress ?? "");
-  return `${address.includes(":") ? `[${address}]` : address}:${socket.remotePort ?? 0}`;
+  const port = socket.remotePort ?? (socket as { _handle?: { fd: number } | null })._handle?.fd;
+  return `${address.includes(":") ? `[${address}]` : address}:${Math.max(0, port ?? 0)}`;
 }
 
 /** Describes a client that has made no request, for `OnTurnedAway`. */

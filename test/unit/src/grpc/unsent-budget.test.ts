@@ -1,7 +1,11 @@
 // @slow
 /** The server's budget for responses that clients have not read: who has room, and what is ended. */
 import assert from "node:assert/strict";
+import { mkdtempDisposableSync } from "node:fs";
+import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { describe, it, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -40,6 +44,36 @@ describe("the budget for unsent responses", () => {
     for (const account of [light, ...heavy]) account.close();
     light.add(-1_000);
     assert.deepEqual([budget.bytes, budget.clients.size], [0, 0]);
+  });
+
+  it("gives each connection to a Unix socket a share of its own", async (t) => {
+    using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-socket-"));
+    const path = join(folder.path, "c.sock");
+    const calls: StreamCall[] = [];
+    const method: Method = { kind: "bidiStream", open: (call) => (calls.push(call), IGNORED) };
+    const server = new GrpcServer({
+      router: new Map([["/t.T/Open", method]]),
+      http: null,
+      limits: defaultLimits,
+      unsent: new MemoryAccount(BUDGET_BYTES),
+      observer: null,
+      onError: assert.ifError,
+    });
+    await server.listen({ path }, null);
+    for (let count = 0; count < 2; count++) {
+      const session = connectHttp2("http://localhost", { createConnection: () => connect(path) });
+      session.request({
+        ":method": "POST",
+        ":path": "/t.T/Open",
+        "content-type": "application/grpc",
+      });
+      t.after(() => session.destroy());
+    }
+    t.after(() => server.close());
+    await until("the calls", 10_000, () => calls.length === 2);
+    const [unread, other] = calls as [StreamCall, StreamCall];
+    unread.send(Buffer.alloc(0.45 * BUDGET_BYTES));
+    assert.deepEqual([unread.roomBytes, other.roomBytes], [0, Infinity]);
   });
 });
 
