@@ -40,6 +40,8 @@ import { replyBytesMaxOf } from "./response-sizes.ts";
 const COPIED_BYTES_MAX = 16 * 1024;
 /** A reply may always keep this much, so that the rows of a short one are read only once. */
 const KEPT_BYTES_MIN = 2 * PART_BYTES;
+/** A reply keeps this share of what its connection can spare. With all of it, the connection's other lists would have to wait. */
+const KEPT_SHARE = 3 / 4;
 const STORE_REPLACED: Failure = { status: Status.unavailable, text: API_ERRORS.timeout.text };
 const FAILED: Failure = { status: Status.internal, text: "internal server error" };
 
@@ -323,7 +325,7 @@ export class RangeReply implements Holder, ReplySource {
 
   #newRows(caller: RowFields["caller"]): RowFields {
     const heldBytesMax = replyBytesMaxOf(this.#context.memory);
-    const keptBytesMax = Math.max(KEPT_BYTES_MIN, this.#share.spareBytes);
+    const keptBytesMax = Math.max(KEPT_BYTES_MIN, KEPT_SHARE * this.#share.spareBytes);
     return new RowFields(() => this.#count(), heldBytesMax, caller, keptBytesMax);
   }
 

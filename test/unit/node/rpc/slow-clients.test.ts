@@ -47,10 +47,14 @@ function assertAllFree() {
   return until("all is free", 30_000, () => isFree() && machine.store.pinCount === 0);
 }
 
-/** Reads a list step by step until `finish` is called, which resolves with its rows. */
-function readSlowly(t, host, body) {
+function connectFrom(t, host) {
   const session = connect(`http://${member.endpoint}`, { localAddress: `127.0.0.${2 + host}` });
   t.after(() => session.destroy());
+  return session;
+}
+
+/** Reads a list step by step until `finish` is called, which resolves with its rows. */
+function readSlowly(session, body) {
   const headers = { ":method": "POST", ":path": KV.range.path, "content-type": "application/grpc" };
   const stream = session.request(headers).end(message(KV.range.encodeRequest(rangeRequest(body))));
   const reader = { bytes: 0, isSlow: true };
@@ -113,7 +117,7 @@ after(async () => {
 for (const [order, sorting] of Object.entries({ keys: {}, values: BY_VALUE })) {
   it(`slow readers of values in the order of ${order} keep so little that they do not wait for each other, nor others for them`, async (t) => {
     const readers = [0, 1, 2, 3].map((host) =>
-      readSlowly(t, host, { ...prefix("large"), ...sorting }),
+      readSlowly(connectFrom(t, host), { ...prefix("large"), ...sorting }),
     );
     await until("all lists flow", 60_000, () => readers.every(({ bytes }) => bytes > 0));
     assert.equal((await client.call("KV/Range", prefix("medium"), 60_000)).kvs.length, 3_000);
@@ -126,8 +130,20 @@ for (const [order, sorting] of Object.entries({ keys: {}, values: BY_VALUE })) {
   });
 }
 
+it("a long list leaves room for a short one on its own connection", async (t) => {
+  const session = connectFrom(t, 0);
+  const reader = readSlowly(session, prefix("large"));
+  await until("the list flows", 60_000, () => reader.bytes > 0);
+  const { responses } = member.running.member.memory;
+  assert.ok(responses.bytes < responses.bytesMax / 3, `the list keeps ${responses.bytes} bytes`);
+  assert.equal((await readSlowly(session, prefix("small")).finish()).length, 300);
+  assert.ok(reader.bytes < 3 * MIB, `${reader.bytes} bytes came first`);
+  assert.equal((await reader.finish()).length, LARGE_KEYS);
+  await assertAllFree();
+});
+
 it("a light client's list and large answer pass a slow reader that has the whole budget", async (t) => {
-  const reader = readSlowly(t, 0, { ...prefix("keys"), keysOnly: true });
+  const reader = readSlowly(connectFrom(t, 0), { ...prefix("keys"), keysOnly: true });
   await until("the list flows", 60_000, () => reader.bytes > 0);
   assert.ok(member.running.member.memory.responses.freeBytes < 0);
   assert.equal((await client.call("KV/Range", prefix("small"), 60_000)).kvs.length, 300);
