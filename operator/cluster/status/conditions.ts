@@ -37,6 +37,7 @@ import {
   updateRevision,
 } from "../model/cluster-view.ts";
 import { placeOf, spreadAdvice, votersByPlace } from "../model/spread.ts";
+import { stepMs } from "../model/step.ts";
 import { inNamespace, REMEDIES } from "../model/remedies.ts";
 
 /**
@@ -414,8 +415,8 @@ function buildQuorumLost(
       : observed.now;
   // If too many voters have empty disks, the quorum cannot come back, so there is no reason to wait for `LOST_AFTER_MS`.
   const hasTooManyEmptyDisks = emptiedMajority(view).length > 0;
-  const isTooEarly = !hasTooManyEmptyDisks && observed.now - unavailableSinceMs < LOST_AFTER_MS;
-  if (hasLeader(view) || isTooEarly)
+  const isTooEarly = observed.now - unavailableSinceMs < LOST_AFTER_MS || isStarting(view);
+  if (hasLeader(view) || (isTooEarly && !hasTooManyEmptyDisks))
     return condition(
       "QuorumLost",
       false,
@@ -435,5 +436,17 @@ function buildQuorumLost(
     true,
     hasPendingPod && !hasTooManyEmptyDisks ? "Transient" : "Suspected",
     `${hasTooManyEmptyDisks ? "too many voters have empty disks" : "a majority of the voters are not responding"}; ${hint}`,
+  );
+}
+
+/** Whether the operator has only just started the members. The time for which it had stopped them was no outage. */
+function isStarting(view: ClusterView): boolean {
+  const { operation } = view.journal;
+  const previous = findCondition(view.observed.cluster.status?.conditions, "QuorumLost");
+  return (
+    operation !== null &&
+    hasTrait(operation, "startsOrStops") &&
+    previous?.status !== "True" &&
+    stepMs(view, operation) < LOST_AFTER_MS
   );
 }
