@@ -27,6 +27,7 @@ import { operationEvents } from "./status/operation-events.ts";
 import { buildStatus } from "./status/status.ts";
 import { buildView } from "./model/cluster-view.ts";
 import { writeStatus } from "../kube/write-status.ts";
+import { reportMissingCluster } from "./status/orphaned-tasks.ts";
 import { problemsOf } from "./status/problems.ts";
 
 export interface ClusterReconciler extends Observer {
@@ -63,6 +64,7 @@ export async function reconcileCluster(
     reconciler.unhealthyTimes.delete(key);
     reconciler.hashing.delete(key);
     reconciler.gauges.cluster(ref, null);
+    await reportMissingCluster(kube, ref, reconciler.now());
     return { afterMs: null };
   }
   const setbacks = reconciler.setbacks.get(key) ?? new Setbacks();
