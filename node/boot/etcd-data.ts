@@ -123,8 +123,9 @@ export async function hasUsedDatabase(dataDir: DataDir): Promise<boolean> {
 export async function ensurePlaceholder(dataDir: DataDir, logger: Logger): Promise<void> {
   const { member, snapPath } = dataDir;
   // Only a person can choose between two stores.
-  if (hasPlaceholder(snapPath) || hasEtcdStore(dataDir)) return;
+  if (hasEtcdStore(dataDir)) return;
   try {
+    if (hasPlaceholder(snapPath)) return warnOfCopiedFile(dataDir, logger);
     if (await hasUsedDatabase(dataDir)) {
       const kept = join(member, freeName(dataDir, KEPT_ETCD));
       renameSync(snapPath, kept);
@@ -140,6 +141,16 @@ export async function ensurePlaceholder(dataDir: DataDir, logger: Logger): Promi
       "could not create the placeholder for etcd's database, so a start script may take this member for an empty one",
     );
   }
+}
+
+/** `cp FILE member/snap/db` replaces etcd's database. Here it succeeds too, but only puts the file into the placeholder. */
+function warnOfCopiedFile(dataDir: DataDir, logger: Logger): void {
+  const copied = entriesOf(databaseOf(dataDir)).find(mayBeData);
+  if (copied === undefined) return;
+  logger.warn(
+    { path: join(copied.parentPath, copied.name) },
+    "ignoring a file that was copied to member/snap/db, and serving the previous data: to restore a snapshot, use 'snapshot restore'",
+  );
 }
 
 /** Returns the error for a directory that has the data of both etcd and Quorate. */

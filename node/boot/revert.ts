@@ -10,7 +10,7 @@
  *    that `REVERTING` names. Delete the blocker, then `REVERTING`. Each part can be repeated, even after etcd has started.
  */
 import { existsSync, renameSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { QuorateError } from "../../src/base/errors.ts";
 import { replaceFile } from "../../src/process/replace-file.ts";
 import { makeDirectoryNow, syncDirectoryNow } from "../../src/process/sync-directory.ts";
@@ -20,13 +20,15 @@ import { EtcdDatabase } from "../etcd-database/database.ts";
 import { EtcdExport } from "../etcd-database/export.ts";
 import { buildSnapFile } from "../etcd-database/snap-file.ts";
 import { buildWalFile, FIRST_WAL_FILE, walFilesOf } from "../etcd-database/wal.ts";
-import { DataDir, LOG_FILE, MEMBER_ENTRY } from "../storage/data-dir.ts";
+import { DataDir, entriesOf, LOG_FILE, mayBeData, MEMBER_ENTRY } from "../storage/data-dir.ts";
 import { readPeers } from "../storage/peers-file.ts";
-import { hasEtcdDatabase } from "../storage/placeholder.ts";
+import { hasEtcdDatabase, hasPlaceholder } from "../storage/placeholder.ts";
 import { replayLog } from "../storage/replay-log.ts";
 import { refuseUnfinishedRestore } from "../storage/unfinished-restore.ts";
 import {
+  ensurePlaceholder,
   freeName,
+  hasUsedDatabase,
   moveEtcdWalAside,
   blockEtcd,
   refuseTwoStores,
@@ -68,6 +70,8 @@ export async function revert(config: Config, signal: AbortSignal): Promise<strin
       await opened.machine.close();
       await opened.wal.close();
     }
+    // This sets such a database aside, as a start would.
+    if (await hasUsedDatabase(dataDir)) await ensurePlaceholder(dataDir, options.logger);
     keptName = freeName(dataDir, KEPT_PREFIX);
     dataDir.writeText("REVERTING", keptName);
   }
@@ -120,8 +124,10 @@ function finish(dataDir: DataDir, keptName: string): void {
     // Any WAL files of etcd that are here now do not belong to the new database, so they are moved aside.
     moveEtcdWalAside(wal, keptName);
     // `snap` has the placeholder, or the remains of an etcd that failed to start. It is replaced at once, because a start script
-    // would take the member for an empty one without it.
-    rmSync(dataDir.snapPath, { recursive: true, force: true });
+    // would take the member for an empty one without it. Files that someone has put beside the placeholder are kept.
+    if (hasPlaceholder(dataDir.snapPath) && entriesOf(dataDir.snapPath).some(mayBeData))
+      moveFiles(member, join(member, keptName), (name) => name === basename(dataDir.snapPath));
+    else rmSync(dataDir.snapPath, { recursive: true, force: true });
     renameSync(newSnap, dataDir.snapPath);
     syncDirectoryNow(member);
   }

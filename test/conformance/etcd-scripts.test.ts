@@ -1,7 +1,7 @@
 // @needs old-etcd
 /** What scripts and tools that were written for etcd find in a member's directory, and at its peer port. */
 import assert from "node:assert/strict";
-import { cpSync, existsSync, mkdirSync, readdirSync, statSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { commandOf } from "../support/cluster.ts";
@@ -96,6 +96,30 @@ describe("member/snap/db", { skip: NO_RELEASED_BUILD }, () => {
     cpSync(dirname(original.database), dirname(site.database), { recursive: true });
     await startAndStop(site, current);
     await assertLooksUsed(site);
+    await succeed(["cmp", original.database, join(site.member.dataDir, "member/kept-etcd.1/db")]);
+  });
+
+  it("is reported if a script has copied a snapshot to it, and a revert keeps such files", async () => {
+    await using site = await Site.open();
+    await startAndStop(site, current);
+    await succeed(["cp", backup, site.database]);
+    await succeed(["cp", backup, dirname(site.database)]);
+    await startAndStop(site, current);
+    const { log } = site;
+    await quorate("revert", ...site.directories);
+    for (const name of ["db/backup.db", "backup.db"])
+      await succeed(["cmp", backup, join(site.member.dataDir, "member/kept-quorate.1/snap", name)]);
+    assert.match(log, /snap\/db\/backup\.db.*ignoring a file that was copied/);
+    await site.start("etcd");
+    assert.equal(await etcdctl(site.member, "get", "kept"), "kept\nyes\n");
+  });
+
+  it("is set aside by a revert if it is a database that etcd has used", async () => {
+    await using site = await Site.open();
+    await startAndStop(site, current);
+    rmSync(site.database, { recursive: true });
+    cpSync(original.database, site.database);
+    await quorate("revert", ...site.directories);
     await succeed(["cmp", original.database, join(site.member.dataDir, "member/kept-etcd.1/db")]);
   });
 
