@@ -40,6 +40,21 @@ describe("a restore from an archive", () => {
     });
   });
 
+  it("reports no lost quorum when the members start after a long stop", async () => {
+    await settled(101, async (sandbox) => {
+      shelve(sandbox);
+      sandbox.restores.archives.set("all/kv", [7]);
+      sandbox.task("back", { restore: { from: { archive: PLACE }, acknowledgeDataLoss: true } });
+      const isStopped = (): boolean => sandbox.condition("Available") === "False";
+      await sandbox.time.until("stopped", 5 * MINUTE, isStopped);
+      sandbox.edit({ paused: true });
+      await sandbox.time.run(6 * MINUTE);
+      sandbox.edit({ paused: false });
+      await ended(sandbox, "Complete");
+      assert.ok(!sandbox.events.some(({ reason }) => reason === "QuorumLost"));
+    });
+  });
+
   it("names the cluster's id if the archive is its own, and only then", async () => {
     for (const [path, isOwn] of [
       ["all/", true],
