@@ -7,24 +7,25 @@
 import { CANARY_KEY } from "../../src/api/impairments.ts";
 import { openAsRoot, firstAccepted } from "../../src/client/passwords.ts";
 import type { BootReport } from "../../src/api/boot.ts";
-import { isFreezeId } from "../../src/api/freeze-alarm.ts";
+import { isFreeze } from "../../src/api/freeze-alarm.ts";
 import { type MemberVitals, diskVitals, eventsRequest } from "../../src/api/gen/events.ts";
 import { Events, Follow, Usage } from "../../src/api/gen/methods.ts";
 import { UsageGrouping, usageRequest } from "../../src/api/gen/usage.ts";
 import { AlarmType, Client, ClientError } from "../../src/client/client.ts";
 import { nonceOfPreviousDir } from "../../src/process/restore-dir.ts";
 import { printable } from "../../src/reports/report.ts";
-import type {
-  Admin,
-  AdminAccess,
-  AdminPool,
-  DiskState,
-  FollowReport,
-  LargestPrefix,
-  MemberState,
-  RaisedAlarm,
-  ReachedLimit,
-  StoreUser,
+import {
+  type Admin,
+  type AdminAccess,
+  type AdminPool,
+  type DiskState,
+  type FollowReport,
+  type LargestPrefix,
+  type MemberState,
+  type RaisedAlarm,
+  type ReachedLimit,
+  type StoreUser,
+  toAlarmMember,
 } from "./port.ts";
 import { toFollowReport } from "./follow-report.ts";
 import { LargestPrefixCache, RECOUNT_MS } from "./largest-prefix.ts";
@@ -238,16 +239,15 @@ export class MemberAdmin implements Admin {
     });
   }
 
-  async disarm({ memberId, alarm }: RaisedAlarm): Promise<void> {
+  async disarm(alarm: RaisedAlarm): Promise<void> {
+    const raised = toAlarmMember(alarm);
     // A switch freezes a cluster with a CORRUPT alarm that has a special member ID. If that alarm were cleared, both clusters
     // would accept writes.
-    if (isFreezeId(parseHexId(memberId)))
+    if (isFreeze(raised))
       throw new ClientError(
         "configuration",
         "another cluster has taken over: this one stays frozen",
       );
-    const type = alarm === "NOSPACE" ? AlarmType.nospace : AlarmType.corrupt;
-    const raised = { memberId: parseHexId(memberId), alarm: type };
     await this.#call(({ maintenance }) => maintenance.disarm(raised));
   }
 

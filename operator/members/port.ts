@@ -3,6 +3,7 @@
  * and tests do so in memory. A parameter `member` is the name of a pod. IDs are lowercase hexadecimal, without leading zeros.
  */
 import type { BootReport } from "../../src/api/boot.ts";
+import { type AlarmMember, AlarmType } from "../../src/api/gen/maintenance.ts";
 
 /** An entry of the cluster's member list. */
 export interface MemberEntry {
@@ -59,6 +60,11 @@ export interface ReachedLimit {
 export interface RaisedAlarm {
   readonly memberId: string;
   readonly alarm: "NOSPACE" | "CORRUPT";
+}
+
+export function toAlarmMember({ memberId, alarm }: RaisedAlarm): AlarmMember {
+  const type = alarm === "NOSPACE" ? AlarmType.nospace : AlarmType.corrupt;
+  return { memberId: BigInt(`0x${memberId}`), alarm: type };
 }
 
 export interface HistoryHash {
