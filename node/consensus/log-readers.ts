@@ -130,9 +130,13 @@ export class LogReaders {
     reader.acknowledged = Math.max(reader.acknowledged, index);
   }
 
-  /** Keeps nothing more for this reader. Returns whether it was known. */
-  forget(name: string): boolean {
-    return this.#named.delete(name);
+  /**
+   * Keeps nothing more for this reader if it needs entries before `firstIndex`, and returns whether that is so. A reader that
+   * has a later place keeps it, since it may only have asked for older entries on a second stream.
+   */
+  forgetIfBefore(name: string, firstIndex: number): boolean {
+    const reader = this.#named.get(name);
+    return reader !== undefined && reader.acknowledged + 1 < firstIndex && this.#named.delete(name);
   }
 
   /**

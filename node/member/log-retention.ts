@@ -16,6 +16,7 @@ import type { LogReaders } from "../consensus/log-readers.ts";
 import type { DiskSpace } from "../storage/disk-space.ts";
 import { IndexCheckpoints } from "../storage/index-checkpoint.ts";
 import type { CatchUps } from "../consensus/catch-ups.ts";
+import type { CopyProgress } from "../stats/copy-progress.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 
 /** What the log may take beyond the size of the store, so that followers and readers of a small store can be away for a while. */
@@ -27,6 +28,7 @@ export interface RetentionOptions {
   readonly wal: Wal;
   readonly readers: Pick<LogReaders, "firstNeeded" | "isCopying">;
   readonly catchUps: Pick<CatchUps, "firstNeeded" | "isCopying">;
+  readonly copy: Pick<CopyProgress, "neededBytes">;
   /** Called with the first entry that is left, after each release. */
   readonly onReleased?: (firstIndex: number) => void;
   /** Called at each use, since a received snapshot replaces the state machine. */
@@ -48,6 +50,7 @@ export class LogRetention {
   readonly #machine: () => StateMachine;
   readonly #readers: RetentionOptions["readers"];
   readonly #catchUps: RetentionOptions["catchUps"];
+  readonly #copy: RetentionOptions["copy"];
   readonly #onReleased: RetentionOptions["onReleased"];
   readonly #disk: RetentionOptions["disk"];
   readonly #catchUpEntries: number;
@@ -67,6 +70,7 @@ export class LogRetention {
     this.#wal = options.wal;
     this.#readers = options.readers;
     this.#catchUps = options.catchUps;
+    this.#copy = options.copy;
     this.#onReleased = options.onReleased;
     this.#disk = options.disk;
     this.#machine = options.machine;
@@ -152,6 +156,8 @@ export class LogRetention {
   #allowanceBytes(): number {
     // The next file may not fit although bytes are free, for example under a disk quota. Writes are rejected until it does.
     if (this.#wal.full) return 0;
+    // A snapshot that waits for room will replace the whole log. Until then no entry arrives, so the log would never shrink.
+    if (this.#copy.neededBytes(this.#nowMs) > 0) return 0;
     const copyBytes = Math.max(this.#machine().buffer.liveBytes, this.#backlogBytes);
     return Math.min(copyBytes + this.#marginBytes, this.#disk.logRoomBytes);
   }

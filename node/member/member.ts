@@ -401,6 +401,7 @@ export class Member implements Replica {
       wal: this.wal,
       readers: this.logReaders,
       catchUps: this.catchUps,
+      copy: this.stats.copy,
       onReleased: (firstIndex) => this.catchUps.maybeGiveUp(firstIndex),
       machine: () => this.#machine,
       storePath: () => this.#storePath,

@@ -51,6 +51,7 @@ export class CopyPair {
   /** From the leader to the learner. */
   readonly link: Link;
   learnerDir: string;
+  learnerFlags: readonly string[] = [];
   readonly #port: number;
   #learnerId: unknown = null;
 
@@ -98,6 +99,7 @@ export class CopyPair {
     this.learner.start(initial.join(","), "existing", [
       `--listen-peer-urls=http://127.0.0.1:${this.#port}`,
       `--data-dir=${this.learnerDir}`,
+      ...this.learnerFlags,
     ]);
   }
 

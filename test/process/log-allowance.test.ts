@@ -143,3 +143,49 @@ it("a member rejects a snapshot that cannot fit, says so, and takes it once ther
     await pair.assertSameData();
   });
 });
+
+it("a member releases its own log to make room for a snapshot", async (context) => {
+  const small = mountSmall(384);
+  if (typeof small === "string") return context.skip(small);
+  using disk = small;
+  await CopyPair.use({ flags: SHORT_LOG }, async (pair) => {
+    const { leader, learner, client } = pair;
+    pair.learnerDir = join(disk.path, "data");
+    pair.learnerFlags = ["--snapshot-catchup-entries=5000"];
+    await pair.join();
+    await awaitCaughtUp(learner, leader, WAIT_MS);
+    await churn(client, 100, () => awaitCaughtUp(learner, leader, WAIT_MS));
+    await learner.stop("SIGTERM");
+    // The snapshot is larger than the free space, and smaller than that space and the log together.
+    const { bavail, bsize } = statfsSync(disk.path);
+    for (let at = 0; at < (bavail * bsize) / MIB + 45; at++)
+      await client.kv.put(`large${at}`, Buffer.alloc(MIB, at));
+    rmSync(learner.logFile);
+    pair.startLearner();
+    await until("the snapshot is installed", WAIT_MS, () => {
+      const rejections = readFileSync(leader.logFile, "utf8").match(/a snapshot needs about/g);
+      assert.ok((rejections?.length ?? 0) < 9, learner.logTail());
+      return learner.hasLogged(/installed snapshot/);
+    });
+    assert.ok(learner.hasLogged(/a snapshot needs about/), "the snapshot has fitted at once");
+  });
+});
+
+it("a reader keeps its place when it asks in vain for older entries, as an archiver does", () =>
+  withMembers(1, SHORT_LOG, async (cluster) => {
+    await using client = clientOf(cluster);
+    const firstIndex = async (): Promise<number> => {
+      await using probe = await client.log.read();
+      return probe.firstIndex;
+    };
+    await until("the first entries are released", WAIT_MS, async () => {
+      await churn(client, 1);
+      return (await firstIndex()) > 1;
+    });
+    const { raftAppliedIndex: fromIndex } = await client.maintenance.status();
+    await using reader = await client.log.read({ reader: "archive", fromIndex });
+    await assert.rejects(client.log.read({ reader: "archive", fromIndex: 1 }), LogGoneError);
+    await churn(client, 100);
+    assert.ok((await firstIndex()) <= reader.firstIndex, "the reader's entries are released");
+    assert.ok(!cluster.member(0).hasLogged(/needs entries that the log no longer has/));
+  }));

@@ -389,7 +389,7 @@ class LogCall implements StreamReceiver, LogStream {
     const [reader, firstIndex] = [this.#openRequest?.reader ?? "", this.#firstIndex()];
     // The reader needs a new snapshot, so the entries that are left are of no use to it. An archiver would even resume with the
     // oldest of them, and lose its place again before it reaches that snapshot.
-    if (logReaders.forget(reader)) {
+    if (logReaders.forgetIfBefore(reader, firstIndex)) {
       logger.warn(
         { reader, index: this.#nextIndex, firstIndex },
         "a reader needs entries that the log no longer has: make the reader faster, or free disk space",

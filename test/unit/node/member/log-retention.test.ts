@@ -7,6 +7,7 @@ import * as fc from "fast-check";
 import { LogReaders } from "../../../../node/consensus/log-readers.ts";
 import { CatchUps } from "../../../../node/consensus/catch-ups.ts";
 import { LogRetention } from "../../../../node/member/log-retention.ts";
+import { CopyProgress } from "../../../../node/stats/copy-progress.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { putRequest } from "../../../../src/api/gen/kv.ts";
 import "../../../support/seed.ts";
@@ -46,6 +47,7 @@ async function withEntries(count: number, readers: LogReaders, disk: LogDisk = n
     wal,
     readers,
     catchUps,
+    copy: new CopyProgress(0),
     onReleased: (first) => catchUps.maybeGiveUp(first),
     machine: () => fixture.machine,
     storePath: () => tmpdir(),
