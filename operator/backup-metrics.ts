@@ -79,7 +79,7 @@ export class BackupMetrics implements BackupGauges {
     this.#scheduleInterval = new GaugeByObject(
       registry,
       "schedule_interval_seconds",
-      "Time between the next two backups of a schedule. Absent while it is suspended.",
+      "Mean time between the three backups that are due after a schedule's last success. Absent while it is suspended.",
       schedule,
     );
   }

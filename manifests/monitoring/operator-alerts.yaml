@@ -71,7 +71,6 @@ groups:
         expr: |
           max by (cluster, namespace, quorate_io_cluster, condition, reason) (label_replace(last_over_time(quorate_operator_condition{kind=~"QuorateCluster", condition="MemoryPressure", status=~"True"}[5m]), "namespace", "$1", "exported_namespace", "(.+)"))
           or max by (cluster, namespace, quorate_io_cluster, condition, reason) (label_replace(last_over_time(quorate_operator_condition{kind=~"QuorateCluster", condition="SpaceLow", status=~"True"}[5m]), "namespace", "$1", "exported_namespace", "(.+)"))
-          or max by (cluster, namespace, quorate_io_cluster, condition, reason) (label_replace(last_over_time(quorate_operator_condition{kind=~"QuorateCluster", condition="TopologySatisfied", status=~"False"}[5m]), "namespace", "$1", "exported_namespace", "(.+)"))
           or max by (cluster, namespace, quorate_io_cluster, condition, reason) (label_replace(last_over_time(quorate_operator_condition{kind=~"QuorateCluster", condition="TLSReady", reason=~"AwaitCertificate|RefusedCertificate|CertificateExpired"}[5m]), "namespace", "$1", "exported_namespace", "(.+)"))
           or max by (cluster, namespace, quorate_io_cluster, condition, reason) (label_replace(last_over_time(quorate_operator_condition{kind=~"QuorateCluster", condition="Following", reason=~"SourceFails|TooFarBehind|Diverged"}[5m]), "namespace", "$1", "exported_namespace", "(.+)"))
         for: 30m

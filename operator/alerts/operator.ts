@@ -104,10 +104,10 @@ const CLUSTER_ALERTS: readonly Alert[] = [
     alert: "QuorateClusterNeedsAttention",
     severity: "warning",
     for: "30m",
+    // TopologySatisfied is left out, because it is false for good where all nodes are in one zone.
     expr: [
       conditions(WITH_CONDITION, { type: "MemoryPressure", status: TRUE }),
       conditions(WITH_CONDITION, { type: "SpaceLow", status: TRUE }),
-      conditions(WITH_CONDITION, { type: "TopologySatisfied", status: ["False"] }),
       conditions(WITH_CONDITION, {
         type: "TLSReady",
         reasons: ["AwaitCertificate", "RefusedCertificate", "CertificateExpired"],

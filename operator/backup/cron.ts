@@ -29,6 +29,16 @@ export class Schedule {
     return this.#cron.previousRuns(1, new Date(end + 1))[0]?.getTime() ?? null;
   }
 
+  /**
+   * The mean time between the three runs that follow the last one up to `end`; null if there are fewer. It includes the nights
+   * and weekends of an uneven schedule, so that three intervals have passed only once three runs were missed.
+   */
+  intervalAfter(end: number): number | null {
+    const from = this.last(end) ?? end;
+    const third = this.#cron.nextRuns(3, new Date(from))[2];
+    return third === undefined ? null : (third.getTime() - from) / 3;
+  }
+
   /** Number of times after `from` up to and including `end`, at most 100. */
   count(from: number, end: number): number {
     let count = 0;

@@ -304,11 +304,12 @@ function gaugesOf(
   { next }: ScheduleDecision,
   { lastSuccessTime }: QuorateBackupScheduleStatus,
 ): ScheduleBackups {
-  const afterNext = next === null ? null : cron.next(next);
+  const lastSuccess = lastSuccessTime === undefined ? null : Date.parse(lastSuccessTime);
+  const interval = next === null ? null : cron.intervalAfter(lastSuccess ?? next);
   return {
     cluster: backupTemplate.spec.clusterRef.name,
-    lastSuccessSeconds: lastSuccessTime === undefined ? null : Date.parse(lastSuccessTime) / 1000,
-    intervalSeconds: next === null || afterNext === null ? null : (afterNext - next) / 1000,
+    lastSuccessSeconds: lastSuccess === null ? null : lastSuccess / 1000,
+    intervalSeconds: interval === null ? null : interval / 1000,
   };
 }
 

@@ -69,7 +69,7 @@ export const CONDITION_CASES: readonly ConditionCase[] = [
   },
   needsAttention("MemoryPressure True KeysNearLimit"),
   needsAttention("SpaceLow True NoRoomToRestore"),
-  needsAttention("TopologySatisfied False ZoneHoldsMajority"),
+  quiet("TopologySatisfied False ZoneHoldsMajority"),
   needsAttention("TLSReady False RefusedCertificate"),
   needsAttention("TLSReady False AwaitCertificate"),
   needsAttention("Following False TooFarBehind"),
