@@ -166,5 +166,5 @@ groups:
           severity: warning
         annotations:
           summary: Some changes of a cluster were never archived.
-          description: The archiver was down for longer than the members retain their log for it. No point in that period can be
-            restored. Earlier and later ones can.
+          description: The archiver was down or too slow, and the members no longer had the log for it. No point in that period
+            can be restored. Earlier and later ones can.

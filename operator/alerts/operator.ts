@@ -214,7 +214,7 @@ const ARCHIVE_ALERTS: readonly Alert[] = [
     expr: "increase(quorate_archive_gaps_total[1h]) > 0",
     summary: "Some changes of a cluster were never archived.",
     description:
-      "The archiver was down for longer than the members retain their log for it. No point in that period can be restored. " +
+      "The archiver was down or too slow, and the members no longer had the log for it. No point in that period can be restored. " +
       "Earlier and later ones can.",
   },
 ];
