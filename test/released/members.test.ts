@@ -19,7 +19,7 @@ for (const release of RELEASES)
 
     it("of three members have every key, lease and user, and the members serve them in store format 2", async () => {
       unpack(release, "members.tar.gz", folder);
-      const members = await startMembers(folder, () => ["--store-format=2"]);
+      const members = await startMembers(folder);
       const reach = { endpoints: members.endpoints, timeoutMs: 60_000, attemptTimeoutMs: 20_000 };
       try {
         await using root = new Client({ ...reach, user: ROOT_USER });

@@ -1,6 +1,5 @@
 /** Checks a snapshot file and copies its records into a new store, for `quorate snapshot restore` and `snapshot extract`. */
 import { openStore } from "../../../src/backend/open-store.ts";
-import type { Config } from "../../config/config.ts";
 import { BOOTSTRAP_INDEX, BOOTSTRAP_TERM } from "../../boot/open-member.ts";
 import { recordsForFollowing } from "../../etcd-database/following.ts";
 import type {
@@ -26,8 +25,6 @@ export interface CheckedFile {
 
 export interface FileSourceOptions {
   readonly io: CommandIo;
-  /** Of the new member. */
-  readonly config: Config;
   readonly skipHashCheck: boolean;
   /** If the new cluster is to follow the one that the snapshot comes from, the kind of that cluster (a FollowSource). */
   readonly follow: number | null;

@@ -53,7 +53,7 @@ export async function openRestoreSource(
   if (isDirectory && isStore(path)) return new StoreSource(path, config);
   if (isDirectory) return await DirectorySource.open(path, io, config);
   const skipHashCheck = flags["skip-hash-check"];
-  if (folder === null) return await FileSource.open(path, { io, config, skipHashCheck, follow });
+  if (folder === null) return await FileSource.open(path, { io, skipHashCheck, follow });
   return await LogSource.open(path, { folder, target, skipHashCheck, config, io });
 }
 
