@@ -5,7 +5,7 @@
 import type { BootPhase, BootReport, MemoryReport, TlsInUse } from "../../src/api/boot.ts";
 import { describeImpairment, type Impairment } from "../../src/api/impairments.ts";
 import type { MemberState } from "../../src/api/member-states.ts";
-import type { Formats } from "../../src/base/releases.ts";
+import { OWN_RELEASE } from "../../src/base/releases.ts";
 import { dialHost, parseHostUrl } from "../../src/base/urls.ts";
 import { lookupFaultOf } from "../../src/client/lookups.ts";
 import type { IndexSize } from "../../src/mvcc/index-size.ts";
@@ -43,7 +43,6 @@ export interface LiveMember {
   /** `withheld` says why this member must not serve its data; null if it may. */
   readonly states: { readonly own: MemberState; readonly withheld: string | null };
   leader(): bigint;
-  neededFormats(): Formats;
 }
 
 export interface TlsSides {
@@ -150,7 +149,7 @@ export class BootStatus {
       ...(this.copyOf === null ? {} : { copyOf: this.copyOf }),
       ...(copy === null ? {} : { copy }),
       tls: { client: this.#tls.client.material.inUse, peer: this.#tls.peer.material.inUse },
-      ...(member === null ? {} : { memory: memoryOf(member), needs: member.neededFormats() }),
+      ...(member === null ? {} : { memory: memoryOf(member), needs: OWN_RELEASE.writes }),
     };
   }
 }

@@ -5,7 +5,6 @@
 import type { ApiError } from "../../src/api/api-errors.ts";
 import { HeaderIds, type HeaderFields } from "../../src/api/fast-encoders.ts";
 import type { Backend } from "../../src/backend/backend.ts";
-import type { Formats } from "../../src/base/releases.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import { systemTime } from "../../src/process/time.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
@@ -21,7 +20,7 @@ import { ClusterVersion } from "../consensus/cluster-version.ts";
 import { HealthMonitor } from "../consensus/health-monitor.ts";
 import { requestTimeoutMs, type Config } from "../config/config.ts";
 import { DEFAULT_PEER_URL } from "../config/flags.ts";
-import { type DataDir, type Identity, STORE_FORMAT } from "../storage/data-dir.ts";
+import type { DataDir, Identity } from "../storage/data-dir.ts";
 import type { Origin } from "../storage/origin.ts";
 import { SelfRemoval } from "./self-removal.ts";
 import { Admission } from "../admission/admission.ts";
@@ -69,7 +68,6 @@ import { DiskReads } from "../rpc/range/disk-reads.ts";
 import { type Accounts, openAccounts } from "../config/memory.ts";
 import { SnapshotTransfer } from "./snapshot-transfer.ts";
 import { StoreSpace } from "../storage/store-size.ts";
-import { neededProtocol } from "../consensus/entry-rules.ts";
 import { HeartbeatClock } from "./heartbeat-clock.ts";
 import { PeriodicTasks } from "./periodic-tasks.ts";
 import { EventRecord } from "../recorder/event-record.ts";
@@ -334,11 +332,6 @@ export class Member implements Replica {
   /** A member that is not in its own member list, for example because it has just joined, also counts as a learner. */
   isLearner(): boolean {
     return this.#machine.members.get(this.identity.memberId)?.isLearner ?? true;
-  }
-
-  /** The store format and the peer protocol that a release must support to run this member. */
-  neededFormats(): Formats {
-    return { store: STORE_FORMAT, protocol: neededProtocol(this) };
   }
 
   leader(): MemberId {

@@ -125,6 +125,7 @@ export class Link {
   failures = 0;
   /** How often an established connection was lost. */
   disconnects = 0;
+  wasEverConnected = false;
   /** The last attempt to connect found that nothing listens at the peer's address. */
   isGone = false;
   /** Why the last attempt to connect has failed; empty if it has not. */
@@ -134,9 +135,8 @@ export class Link {
 
   /** The peer has accepted the current stream. */
   #connected = false;
-  /** The peer's versions, from its last answer. */
+  /** The peer's etcd version, from its last answer. */
   #etcdVersion = "";
-  #protocolMax = 0;
   /**
    * Since when the peer has answered without interruption. A change of its URLs is no interruption if it answers at the new ones.
    */
@@ -185,11 +185,6 @@ export class Link {
   /** The etcd version that the peer serves; null while it is not connected. */
   get etcdVersion(): string | null {
     return this.#connected ? this.#etcdVersion : null;
-  }
-
-  /** The newest version of the peer protocol that the peer speaks, or spoke when it was last connected; 0 if it never was. */
-  get protocolMax(): number {
-    return this.#protocolMax;
   }
 
   /**
@@ -426,7 +421,6 @@ export class Link {
   #onAccepted(theirs: Handshake | null): void {
     if (!this.#connected) this.#onConnected();
     this.#etcdVersion = theirs?.etcdVersion ?? "";
-    this.#protocolMax = theirs?.protocolMax ?? 0;
     this.#activeSinceMs ??= performance.now();
     if (this.#down) this.#logger.info({ peer: this.peer }, "peer is reachable again");
     this.#down = false;
@@ -448,6 +442,7 @@ export class Link {
     const isListed = this.#peerUrls.some((each) => isSameUrl(each, url));
     const isMoved = !isListed && this.#route?.url !== url;
     this.#connected = true;
+    this.wasEverConnected = true;
     this.#absence.onOutgoingAccepted();
     this.#route = { url };
     if (!isMoved) return;

@@ -156,11 +156,6 @@ export class Links {
     return this.#links.get(peer)?.route ?? null;
   }
 
-  /** The newest version of the peer protocol that a peer speaks; 0 if it was never connected. */
-  protocolOf(peer: MemberId): number {
-    return this.#links.get(peer)?.protocolMax ?? 0;
-  }
-
   /** Returns why peers reject this member, if too many do for it to be part of a quorum; otherwise "". */
   refusal(): string {
     const refusals = this.#voters.map((id) => this.#links.get(id)?.refusal ?? "");

@@ -147,9 +147,7 @@ class Peer {
   }
 
   #onMissed(peerUrls: readonly string[]): void {
-    const { peer, isGone, refusal, protocolMax, connectError } = this.#link;
-    // The link learns the peer's protocol version when it first connects.
-    const wasEverConnected = protocolMax !== 0;
+    const { peer, isGone, refusal, wasEverConnected, connectError } = this.#link;
     this.#missedInARow++;
     if (this.#missedInARow < missesToRecord(wasEverConnected, isGone)) return;
     this.#roundTrips.clear();

@@ -26,10 +26,16 @@ export interface Release {
   readonly writes: Formats;
 }
 
+export const OWN_RELEASE: Release = {
+  series: "0.6",
+  reads: { store: 2, protocol: 5 },
+  writes: { store: 2, protocol: 3 },
+};
+
 /** Oldest first. */
 export const KNOWN_RELEASES: readonly Release[] = [
   { series: "0.5", reads: { store: 2, protocol: 5 }, writes: { store: 2, protocol: 3 } },
-  { series: "0.6", reads: { store: 2, protocol: 5 }, writes: { store: 2, protocol: 3 } },
+  OWN_RELEASE,
 ];
 
 /** Returns the release of a version or an image's tag, or null if it is unknown. */
@@ -38,28 +44,14 @@ export function releaseOf(version: string | null): Release | null {
 }
 
 /**
- * What older releases lack. `since` is the first release with the feature. The other fields recognize it without a version:
- * - `protocol`: the first version of the peer protocol with the feature.
+ * What the program of a restore Job may lack, because the Job can have any image. A feature is recognized by:
  * - `flag`: `quorate snapshot restore --help` lists this flag.
  * - `error`: a Job fails with such a message if its program lacks the feature.
- * A new RPC or field needs no row, because an older member answers UNIMPLEMENTED or leaves the field out.
  */
 export const FEATURES = {
-  follow: { since: "9eda67a4", protocol: 2 }, // Applies the entries of a standby, and those of a frozen cluster.
-  archiveRestore: { since: "9eda67a4", flag: "--to-revision" }, // Restores from an archive.
-  promotion: { since: "743dfa22", protocol: 3 }, // Applies the entry that raises a standby's revision.
-  storeFormat2: { since: "743dfa22", protocol: 4 }, // Reads value files.
-  earlyElection: { since: "743dfa22", protocol: 4 }, // Renews leases only with a quorum, so it may be replaced early as leader.
-  checkedProposals: { since: "743dfa22", protocol: 4 }, // Proposes only commands that can be decoded.
-  suspension: { since: "0.2", protocol: 5 }, // Does not count the vote of a member whose disk has lost data.
-  stagedRestore: { since: "0.2", error: /unknown (flag|option) '?--build-only/i }, // Builds and replaces data in separate Jobs.
-  relay: { since: "0.2", error: /unknown (command|flag|option)/i }, // Serves a backup claim to Jobs on other nodes.
-  minRevision: { since: "0.4", flag: "--min-revision" }, // Reaches a given revision in one restore.
-  keepRevision: { since: "0.6", flag: "--keep-revision" }, // Raises the revision in a restore, unless it gets this flag.
+  archiveRestore: { flag: "--to-revision" }, // Restores from an archive.
+  stagedRestore: { error: /unknown (flag|option) '?--build-only/i }, // Builds and replaces data in separate Jobs.
+  relay: { error: /unknown (command|flag|option)/i }, // Serves a backup claim to Jobs on other nodes.
+  minRevision: { flag: "--min-revision" }, // Reaches a given revision in one restore.
+  keepRevision: { flag: "--keep-revision" }, // Raises the revision in a restore, unless it gets this flag. Since 0.6.0.
 } as const;
-
-/** Whether a program that speaks this version of the peer protocol has a feature. Null for the protocol 0, which is unknown. */
-export function supports(protocol: number, feature: keyof typeof FEATURES): boolean | null {
-  const row = FEATURES[feature];
-  return protocol > 0 && "protocol" in row ? protocol >= row.protocol : null;
-}

@@ -85,7 +85,7 @@ describe("a member with an empty disk", () => {
       const later = await cluster.awaitPhase(0, "Running");
       assert.ok((later.lastIndex ?? 0) >= (running.lastIndex ?? 0) + 10);
       assert.equal(later.lastIndex, later.appliedIndex);
-      assert.deepEqual(later.needs, { store: 2, protocol: 1 });
+      assert.deepEqual(later.needs, { store: 2, protocol: 3 });
       // The client port returns the same report.
       const own = await fetch(`${cluster.member(0).clientUrl}/boot`);
       assert.deepEqual(await own.json(), later);

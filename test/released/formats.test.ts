@@ -1,9 +1,8 @@
 /** The operator tells from a minor version what a release reads, so formats must not change within one. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { ENTRY_RULES } from "../../node/consensus/entry-rules.ts";
 import { PROTOCOL_MAX } from "../../node/peer/handshake.ts";
-import { releaseOf } from "../../src/base/releases.ts";
+import { OWN_RELEASE, releaseOf } from "../../src/base/releases.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { readTree } from "../support/scan.ts";
@@ -47,16 +46,15 @@ const DECLARED = readTree(["src", "node"], /(?<!\.d)\.ts$/).flatMap(({ path, tex
     ([, name, value]) => `${path.split("/").at(-1)}: ${name} = ${value}`,
   ),
 );
-const own = releaseOf(QUORATE_VERSION);
 
 it("formats, peer protocols, and kinds of log entries are those of this minor version", () => {
   const found = [...DECLARED.toSorted(), `commands: ${Object.values(CommandField).join()}`];
-  assert.deepEqual(found, RECORDED[own?.series ?? ""]);
+  assert.deepEqual(found, RECORDED[OWN_RELEASE.series]);
 });
 
 it("the table of releases says what this release reads and writes", () => {
   const store = Number(/FORMATS = .*store: (\d+)/.exec(DECLARED.join("\n"))?.[1]);
-  const protocol = Math.max(...Object.values(ENTRY_RULES).map((rule) => rule.protocol));
-  assert.deepEqual(own?.reads, { store, protocol: PROTOCOL_MAX });
-  assert.deepEqual(own?.writes, { store, protocol });
+  assert.deepEqual(OWN_RELEASE.reads, { store, protocol: PROTOCOL_MAX });
+  assert.equal(OWN_RELEASE.writes.store, store);
+  assert.equal(releaseOf(QUORATE_VERSION), OWN_RELEASE);
 });

@@ -51,8 +51,8 @@ export function isReadable({ journal, slots }: ClusterView, target: TemplateSour
   )?.writes;
   if (targetReads === undefined || currentWrites === undefined) return false;
   // A member that reports no formats is assumed to have the newest ones that the current release writes. The exception is a
-  // rollback to the last template that worked, while the journal lists no disk as upgraded. Members keep their formats until well
-  // after an upgrade has succeeded, so the target can still read their data.
+  // rollback to the last template that worked, while the journal lists no disk as upgraded. A release writes no format that its
+  // predecessor cannot read until an upgrade has succeeded, so the target can still read their data.
   const isRollback =
     lastGood?.upgradedDisks.length === 0 && buildOf(lastGood).image === build.image;
   const formatsIfUnreported = isRollback ? targetReads : currentWrites;

@@ -11,7 +11,7 @@ function episodesAfter(probes: string): { isOngoing: boolean; seconds: number }[
   const now = (): number => nowMs;
   const events = new EventRecord("never written", silentLogger, { now, unixMs: now });
   const roundTrips = { count: 0, sum: 0 };
-  const link = { peer: 2n, roundTrips, protocolMax: 1, refusal: "", connectError: "" };
+  const link = { peer: 2n, roundTrips, wasEverConnected: true, refusal: "", connectError: "" };
   const machine = { members: { get: () => null, isRemoved: () => false } };
   const raftStatus = () => ({ lastIndex: 0, progress: [] });
   const context = { events, machine, raftStatus, links: { all: () => [link] } };
