@@ -171,7 +171,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   "a promotion goes on with the next revision": {
     file: "node/follow/promote.ts",
     find: "const bumpRevision = ",
-    replace: "const bumpRevision = 0 * ",
+    replace: "const bumpRevision = 1 + 0 * ",
     claim: "a revision has one meaning",
     needs: ["standby"],
   },
