@@ -1,5 +1,5 @@
 // @needs prometheus, kubeload
-/** This operator seeds a standby of 0.4.0 again, as after an upgrade of the operator alone. */
+/** This operator seeds a standby of 0.5.0 again, whose Jobs still have the image of 0.4.0. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { NO_BUILDS, releasedBuild } from "../support/builds.ts";
@@ -10,9 +10,10 @@ import { startStandby } from "../support/restored-etcd.ts";
 const namespace = "e2e-seed-released";
 const DONE_MS_MAX = 360_000;
 
-describe("a standby of 0.4.0", { skip: NO_BUILDS || NO_PROGRAMS }, () => {
-  it("is not seeded by the program of that release, which would delete its data", async (test) => {
-    const { name, repository, tag: version } = releasedBuild("64cfac89").image;
+describe("a standby of 0.5.0", { skip: NO_BUILDS || NO_PROGRAMS }, () => {
+  it("is not seeded by the program of 0.4.0, which would delete its data", async (test) => {
+    const { repository, tag: version } = releasedBuild("a7650d3d").image;
+    const { name } = releasedBuild("64cfac89").image;
     const { cluster, order, restoreEtcd, listed } = await startStandby(test, namespace, {
       version,
       image: { repository, pullPolicy: "Never" },
