@@ -26,7 +26,7 @@ import {
   TO_REISSUE,
   Workshop,
 } from "../../../support/certificate-recipes.ts";
-import type { CertificateAuthority } from "../../../../src/x509/authority.ts";
+import { CertificateAuthority } from "../../../../src/x509/authority.ts";
 import { issueRevocationList } from "../../../../src/x509/revocation-list.ts";
 import { until } from "../../../support/tools.ts";
 import { HOUR_MS, Scene, URLS } from "./fixture.ts";
@@ -59,7 +59,7 @@ function userAt(url: string, { cert, key }: Files): Promise<string | null> {
 /** Starts a server that trusts the root and the CA of `files`, and has a list in which `issuer` revokes the serial 4711. */
 async function servedWithList(issuer: Made, files: Files): Promise<string> {
   const [now, later] = [new Date(), new Date(Date.now() + HOUR_MS)];
-  const authority = { certificate: issuer.cert, key: issuer.key } as CertificateAuthority;
+  const authority = new CertificateAuthority(issuer.cert, issuer.key);
   scene.pki.replace("crl", issueRevocationList(authority, [4711n], 1n, now, later));
   scene.pki.writeTrusted(shop.root.cert + files.ca);
   const settings = scene.clientSettings(`--client-crl-file=${scene.pki.path("crl")}`);
