@@ -56,6 +56,7 @@ const NEEDS_REGISTRY = /^npm install\b/;
 const PACKS = /^npm run pack:/;
 const SERVES = /^npm start|^(\w+=\S+ )*quorate --[^&]*$/;
 const UNTIL_CTRL_C = /Ctrl-C/;
+const STOPS_LAST = /^# First stop .* with Ctrl-C/;
 const READY = /ready\. Clients connect to/;
 const ANNOUNCED = /# (Error: .+|\{.+\})$/m;
 const FAILED = /<exit [1-9]/;
@@ -162,12 +163,15 @@ describe("the commands of the manual", () => {
     await shell.close();
   }
 
-  /** Types shell commands. Returns the shells with those that continue to run. */
-  async function typeCommands(main: Shell, code: string): Promise<Shell[]> {
-    const running: Shell[] = [];
+  /** Types shell commands. Adds the shells with those that continue to run to `running`. */
+  async function typeCommands(main: Shell, code: string, running: Shell[]): Promise<void> {
     for (const command of commandsIn(code)) {
       if (main.isWithinCommand) await typeInto(main, command);
-      else if (/^(#|$)/.test(command)) continue;
+      else if (STOPS_LAST.test(command)) {
+        const shell = running.pop() ?? assert.fail(command);
+        await shell.interrupt();
+        await shell.close();
+      } else if (/^(#|$)/.test(command)) continue;
       else if (leftOut(command) !== undefined && !PACKS.test(command)) continue;
       else if (NEEDS_REGISTRY.test(command)) await typeOnline(command);
       else if (SERVES.test(command) || UNTIL_CTRL_C.test(command)) {
@@ -176,7 +180,6 @@ describe("the commands of the manual", () => {
         await shell.begin(command, SERVES.test(command) ? READY : /\S/);
       } else await typeInto(main, command);
     }
-    return running;
   }
 
   async function tryPage(page: string): Promise<void> {
@@ -186,7 +189,7 @@ describe("the commands of the manual", () => {
       for (const { language, code } of blocksOf(page)) {
         const file = /^# ([\w.-]+\.yaml)\b/.exec(code)?.[1];
         if (file !== undefined) writeFileSync(join(checkout, file), code);
-        if (language === "sh") shells.push(...(await typeCommands(main, code)));
+        if (language === "sh") await typeCommands(main, code, shells);
       }
       if (page === "README.md") cluster = shells.splice(1, 1)[0] ?? null;
       for (const shell of shells.slice(1)) await shell.interrupt();
