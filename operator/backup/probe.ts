@@ -5,7 +5,8 @@
  * A user of one namespace chooses the endpoint, and one operator serves all namespaces. So a probe reads little, and does not
  * pass on the text of a response, which may come from a server that only the operator can reach.
  */
-import { decodeLoosely } from "../../src/base/text.ts";
+import { QuorateError } from "../../src/base/errors.ts";
+import { decodeLoosely, decodeText } from "../../src/base/text.ts";
 import { SECRET } from "../kube/resources.ts";
 import type {
   AzureStoreSpec,
@@ -111,13 +112,12 @@ export async function readProbeTarget(
     const value = secret?.data?.[key];
     if (value === undefined) throw new MissingSecret(name, key);
     const bytes = Buffer.from(value, "base64");
-    // Jobs get credentials as environment variables, except for Google's, which are a file. A container does not start if a
-    // variable has a zero byte, as text in UTF-16 does.
-    if (key !== GCS_KEY && bytes.includes(0))
-      throw new StoreError(
-        "credentials",
-        `the key ${key} of the Secret ${name} is not UTF-8: save it as UTF-8`,
-      );
+    const where = `the key ${key} of the Secret ${name}`;
+    if (key === GCS_KEY) return decodeKeyFile(where, bytes);
+    // Jobs get the other credentials as environment variables. A container does not start if a variable has a zero byte, as text
+    // in UTF-16 does.
+    if (bytes.includes(0))
+      throw new StoreError("credentials", `${where} is not UTF-8: save it as UTF-8`);
     return decodeLoosely(bytes).trim();
   };
   switch (bucket.kind) {
@@ -127,6 +127,15 @@ export async function readProbeTarget(
       return await gcsTarget(bucket.gcs, read);
     case "azure":
       return await azureTarget(bucket.azure, read);
+  }
+}
+
+/** Decodes Google's key file as a Job does. */
+function decodeKeyFile(where: string, bytes: Uint8Array): string {
+  try {
+    return decodeText(where, bytes).trim();
+  } catch (thrown) {
+    throw thrown instanceof QuorateError ? new StoreError("credentials", thrown.message) : thrown;
   }
 }
 

@@ -85,6 +85,28 @@ describe("a QuorateBackupStore", () => {
     assert.match((await found.look()).message, /AWS_ACCESS_KEY_ID of the Secret keys is not UTF-8/);
   });
 
+  it("reads Google's key file as a Job does", async () => {
+    const key = '{"client_email": "é"}';
+    const lookAt = async (bytes: Buffer) => {
+      const found = new StoreCase();
+      const gcs = { bucket: "backups", credentialsSecretRef: { name: "keys" } };
+      await found.sandbox.make(QUORATE_BACKUP_STORE, "s3", { spec: { gcs } });
+      const data = { "credentials.json": bytes.toString("base64") };
+      await found.sandbox.make(SECRET, "keys", { data });
+      const { reason, message } = await found.look();
+      return { reason, message, sent: found.asked.map(({ settings }) => settings.credentials) };
+    };
+    const marked = await lookAt(Buffer.from(`\ufeff${key}\r\n`, "utf16le"));
+    assert.deepEqual(marked.sent, [{ kind: "key", json: key }]);
+    for (const encoding of ["utf16le", "latin1"] as const)
+      assert.deepEqual(await lookAt(Buffer.from(key, encoding)), {
+        reason: "CredentialsRefused",
+        message:
+          "the key credentials.json of the Secret keys: line 1 is not UTF-8 text: save it as UTF-8",
+        sent: [],
+      });
+  });
+
   it("reports each kind of error with its own reason, and the recovery", async () => {
     const table: readonly [StoreErrorKind, string][] = [
       ["unreachable", "Unreachable"],
