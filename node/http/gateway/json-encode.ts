@@ -71,7 +71,8 @@ class MessageWriter {
   }
 
   feed(part: Uint8Array): void {
-    this.#earlierBytes += this.#bytes.length;
+    // The previous part may have been freed, and then has no length.
+    this.#earlierBytes += this.#offset;
     this.#bytes = Buffer.from(part.buffer, part.byteOffset, part.length);
     this.#offset = 0;
   }

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { describe, it } from "node:test";
+import { rangeResponse } from "../../../../src/api/gen/kv.ts";
+import { keyValue } from "../../../../src/api/gen/mvcc.ts";
 import { MESSAGES } from "../../../../src/api/gen/registry.ts";
 import { decodeJson } from "../../../../node/http/gateway/json-decode.ts";
-import { encodeJson } from "../../../../node/http/gateway/json-encode.ts";
+import { encodeJson, encodeJsonParts } from "../../../../node/http/gateway/json-encode.ts";
 import { JsonSplitter } from "../../../../node/http/gateway/json-splitter.ts";
 import { checkJson } from "../../../../node/http/gateway/json-syntax.ts";
 import { messageSpec, plain, records, type Fields } from "../api/oracle.ts";
@@ -30,6 +32,28 @@ describe("the gateway's JSON", () => {
       );
     });
   }
+
+  it("is the same for a reply in parts whose memory is freed after their turn", async () => {
+    const spec = messageSpec("RangeResponse");
+    const values = fc.array(fc.uint8Array(), { minLength: 2 });
+    await fc.assert(
+      fc.asyncProperty(values, async (all) => {
+        const parts = all.map((value) =>
+          Uint8Array.from(spec.encode(rangeResponse({ kvs: [keyValue({ value })] }))),
+        );
+        const whole = Buffer.concat(parts);
+        async function* take() {
+          for (const part of parts) {
+            yield part;
+            part.buffer.transfer(0);
+          }
+        }
+        const texts = await Array.fromAsync(encodeJsonParts(spec, whole.length, take(), false));
+        assert.equal(texts.join(""), encodeJson(spec, whole, false));
+      }),
+      { numRuns: runs(30) },
+    );
+  });
 
   it("is valid exactly if JSON.parse accepts it, for texts that are nearly JSON", async () => {
     const nearly = fc
