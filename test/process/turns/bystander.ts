@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "./client.ts";
 import type { Attempt } from "./excuses.ts";
 import { listOnce, putOnce, type Stage } from "./jobs.ts";
-import { formsOf } from "./plan.ts";
+import { doSlowPartsFillBudget, formsOf } from "./plan.ts";
 
 export const HELD_LAPS_MAX = 60;
 /** The slow calls are under way by then. */
@@ -28,7 +28,7 @@ export async function bystand(client: Client, stage: Stage): Promise<void> {
   const calls = new Map<string, () => Promise<unknown>>();
   for (const bytes of PUT_BYTES)
     calls.set(`a put of ${bytes} bytes`, () => putOnce(client, stage, null, bytes));
-  for (const form of formsOf(isJson))
+  for (const form of doSlowPartsFillBudget(ledger.plan) ? [] : formsOf(isJson))
     calls.set(`a list (${form})`, () => listOnce(client, stage, SHELF, form));
   while (stage.isLoading() && passing.laps < HEAD_START_LAPS) await sleep(20);
   for (const [name, make] of [...calls, ...calls]) {

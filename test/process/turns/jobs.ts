@@ -26,7 +26,7 @@ export type JobOf<Kind> = Extract<Job, { kind: Kind }>;
 export interface Stage {
   readonly isLoading: () => boolean;
   /** A steady client, for the checks. */
-  readonly observer: Client;
+  readonly observer: () => Client;
   /** The revision before the load. */
   readonly firstRevision: number;
   /** Resolves when the clients that do not freeze have ended their writes to the watched keys. */
@@ -70,7 +70,7 @@ export function fillings(name: string, count: number, bytes: number): TxnRequest
 
 async function exists({ observer }: Stage, name: string): Promise<boolean> {
   const request = rangeRequest({ ...prefix(name), countOnly: true });
-  return ((await observer.insist(KV.range, request))?.count ?? 0) > 0;
+  return ((await observer().insist(KV.range, request))?.count ?? 0) > 0;
 }
 
 export async function repeat(

@@ -1,5 +1,6 @@
 /** Turns a seed into the budgets, the clients, and the sickness of one round. */
 import { Prng } from "../../../src/base/prng.ts";
+import { PART_BYTES } from "../../../src/mvcc/row-fields.ts";
 import type { Halt, Speeds } from "./line.ts";
 
 const KIB = 1024;
@@ -104,6 +105,15 @@ export interface Plan {
 
 export function isSlow({ conduct }: ClientPlan): boolean {
   return conduct.kind === "slow";
+}
+
+/** Each response keeps the part that is being sent and the next one, however slow its client is. A part has whole keys. */
+export function doSlowPartsFillBudget({ clients, responseBytes }: Plan): boolean {
+  let bytes = 0;
+  for (const job of clients.filter(isSlow).flatMap(({ jobs }) => jobs))
+    if (job.kind === "list")
+      bytes += job.callers * 2 * Math.max(PART_BYTES, SHELVES[job.shelf]?.bytes ?? 0);
+  return bytes > responseBytes / 2;
 }
 
 export function pick<T>(random: Prng, choices: readonly T[]): T {

@@ -116,7 +116,7 @@ class Round {
   readonly #sickness: Sickness;
   /** In the order of the plan, with the first leader first. */
   readonly #members: readonly Member[];
-  readonly #observer: Client;
+  #lastObserver: Client;
   readonly #clients: Client[] = [];
   readonly #sessions = new Map<Client, Session>();
   readonly #timers: NodeJS.Timeout[] = [];
@@ -128,7 +128,7 @@ class Round {
     this.#sickness = sickness;
     this.#members = members;
     this.ledger = new Ledger(plan, new Excuses(members));
-    this.#observer = this.#connect(OBSERVER);
+    this.#lastObserver = this.#connect(OBSERVER);
   }
 
   async run(): Promise<void> {
@@ -152,7 +152,16 @@ class Round {
     this.#isLoading = false;
     this.ledger.excuses.stop();
     for (const timer of this.#timers) clearTimeout(timer);
-    for (const { line } of [this.#observer, ...this.#clients]) line.close();
+    for (const { line } of [this.#lastObserver, ...this.#clients]) line.close();
+  }
+
+  /** A member that finds itself impaired sends its clients away, the observer too. */
+  get #observer(): Client {
+    if (this.#lastObserver.line.isLost) {
+      this.#lastObserver.line.close();
+      this.#lastObserver = this.#lastObserver.reconnected();
+    }
+    return this.#lastObserver;
   }
 
   #connect(plan: ClientPlan): Client {
@@ -163,7 +172,7 @@ class Round {
   async #prepare(): Promise<void> {
     for (const [at, { count, bytes }] of SHELVES.entries())
       for (const request of fillings(`shelf/${at}/`, count, bytes))
-        await this.#observer.insist(KV.txn, request);
+        while ((await this.#observer.insist(KV.txn, request)) === null) await sleep(100);
     this.#clients.push(...this.#plan.clients.map((plan) => this.#connect(plan)));
     await Promise.all(
       this.#clients.map(async (client) => {
@@ -218,7 +227,7 @@ class Round {
     const written = deferred<void>();
     const stage: Stage = {
       isLoading: () => this.#isLoading,
-      observer: this.#observer,
+      observer: () => this.#observer,
       firstRevision: this.ledger.revision,
       written: written.promise,
     };
