@@ -29,6 +29,8 @@ export type Caller = Pick<ServerCall, "header" | "remoteAddress" | "certificate"
   readonly parent?: Pick<ServerCall, "ended"> | null;
   /** Counts the messages of a stream until they are consumed. */
   readonly unsent?: UnsentShare;
+  /** Tells whether the client still reads. */
+  readonly reading?: { readonly progress: number };
 };
 
 /** Receives the responses of a local call. Nothing is called after `onEnd`. */
@@ -219,6 +221,10 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   get awaitsClient(): boolean {
     const isUnread = this.#isSendingLong || this.#unconsumedBytes > 0;
     return isUnread || this.#caller.unsent?.isSocketFull === true;
+  }
+
+  get readProgress(): number {
+    return this.#caller.reading?.progress ?? 0;
   }
 
   onRoom(bytes: number, callback: () => void): void {

@@ -91,7 +91,7 @@ export interface ServerCall {
   readonly awaitsClient: boolean;
   /**
    * Changes whenever the client reads, even within one message. While the call only waits for its turn on the connection, reading
-   * another call counts too. Absent from calls that have no HTTP/2 stream of their own.
+   * another call counts too.
    */
   readonly readProgress?: number;
   /** Calls back once, in a later turn, when `roomBytes` has reached `bytes`. Other calls may take that room first. */

@@ -5,10 +5,9 @@
 import { API_ERRORS, GRPC_STATUS } from "../../../src/api/api-errors.ts";
 import { METHOD_BY_REST } from "../../../src/api/services.ts";
 import type { HttpHead, HttpReceiver, HttpStream } from "../../../src/grpc/service.ts";
-import type { Caller } from "../../rpc/local-call.ts";
 import { splitTarget } from "./access.ts";
 import { parseTimeout } from "./deadline.ts";
-import type { GatewayOptions } from "./exchange.ts";
+import { type Exchange, type GatewayOptions, Reading } from "./exchange.ts";
 import { httpStatus, respondWith, type Failure } from "./reply.ts";
 import { StreamRequest } from "./stream-request.ts";
 import { UnaryRequest } from "./unary-request.ts";
@@ -93,7 +92,7 @@ const UNPREFIXED: ReadonlySet<string> = new Set([
  * Describes the caller for the gRPC services. The metadata comes from the headers `Grpc-Metadata-…` and from those in
  * `UNPREFIXED`. As in etcd, the gateway ignores certificates: its clients authenticate with a token.
  */
-function callerOf({ headers, remoteAddress }: HttpHead, stream: HttpStream): Caller {
+function callerOf({ headers, remoteAddress }: HttpHead, stream: HttpStream): Exchange["caller"] {
   return {
     header: (name) => {
       const value = headers.get(METADATA_PREFIX + name);
@@ -102,6 +101,7 @@ function callerOf({ headers, remoteAddress }: HttpHead, stream: HttpStream): Cal
     remoteAddress,
     certificate: null,
     unsent: stream.unsent,
+    reading: new Reading(stream),
     reconnect: (ageMsMin) => stream.reconnect(ageMsMin),
   };
 }
