@@ -8,8 +8,7 @@ ARG NODE_IMAGE=docker.io/library/node:26-bookworm-slim
 FROM $NODE_IMAGE AS sources
 WORKDIR /opt/quorate
 COPY package.json package-lock.json .npmrc ./
-COPY node/bin node/bin
-RUN --mount=type=secret,id=npmrc --mount=type=secret,id=ca NPM_CONFIG_USERCONFIG=/run/secrets/npmrc npm ci
+RUN --mount=type=secret,id=npmrc --mount=type=secret,id=ca NPM_CONFIG_USERCONFIG=/run/secrets/npmrc npm ci --ignore-scripts
 COPY tsconfig.json ./
 COPY src src
 COPY node node
@@ -23,7 +22,9 @@ FROM $NODE_IMAGE AS assemble
 WORKDIR /opt/quorate
 COPY package.json package-lock.json .npmrc ./
 COPY node/bin node/bin
-RUN --mount=type=secret,id=npmrc --mount=type=secret,id=ca NPM_CONFIG_USERCONFIG=/run/secrets/npmrc npm ci --omit=dev --omit=optional --workspaces=false && rm package-lock.json .npmrc
+# The build contains what the programs use of Kubernetes' client, whose package has 60 MB.
+RUN --mount=type=secret,id=npmrc --mount=type=secret,id=ca npm pkg delete dependencies.@kubernetes/client-node \
+  && NPM_CONFIG_USERCONFIG=/run/secrets/npmrc npm ci --omit=dev --omit=optional --ignore-scripts && rm package-lock.json .npmrc
 # Of the optional packages, a member needs koffi and its binary, to read without waiting for the disk.
 COPY --from=build /opt/quorate/node_modules/koffi node_modules/koffi
 COPY --from=build /opt/quorate/node_modules/@koromix node_modules/@koromix

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# publish-images.sh ARCHITECTURE=FOLDER…: pushes the images that `npm run release` or `npm run images` has saved in each folder, as
+# publish-images.sh ARCHITECTURE=FOLDER…: pushes the images that `npm run release` has saved in each folder, as
 # TAG-ARCHITECTURE. Then it gives each TAG an index of all architectures, and prints the names of these images.
 set -euo pipefail
 declare -A parts

@@ -16,7 +16,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 26
+          node-version: ^26.15
       - run: npm ci
       - name: Start three members, write, and read
         shell: bash

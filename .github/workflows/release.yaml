@@ -44,8 +44,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 26
-      - run: npm run images -- --registry="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}"
+          node-version: ^26.15
+      - run: npm run release -- --only-images --registry="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}"
       - uses: actions/upload-artifact@v4
         with:
           name: arm64
@@ -66,7 +66,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 26
+          node-version: ^26.15
       # Image names must be in lowercase.
       - run: npm run release -- --registry="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}"
       - uses: actions/download-artifact@v4

@@ -1,15 +1,12 @@
-// Runs before scripts that are written in TypeScript, of which an older Node says only "Unknown file extension".
-// With --installed, the caller will not run `npm ci`, so the Node that it brings must already be the one that runs this file.
-import { OLDEST, isBundled, isRecent } from "./bundled-node.js";
+// This file is JavaScript, because an older Node says only "Unknown file extension" of TypeScript.
 
-const willBeFetched = isBundled() && !process.argv.includes("--installed");
-
-if (!isRecent(process.versions.node) && !willBeFetched) {
-  const remedy = isBundled()
-    ? "Run `npm ci`, which downloads it."
-    : `Install it from https://nodejs.org, or with \`nvm install ${OLDEST}\`.`;
+/** Ends the process with one line if Node is older than `oldest`. The default is `engines` of package.json. */
+export function checkNode(name, oldest = "26.15") {
+  const [major, minor] = process.versions.node.split(".");
+  const [oldestMajor, oldestMinor] = oldest.split(".");
+  if ((major - oldestMajor || minor - oldestMinor) >= 0) return;
   console.error(
-    `This command needs Node ${OLDEST} or newer, and this is ${process.version}. ${remedy}`,
+    `${name}: needs Node ${oldest} or newer, but this is ${process.versions.node}. Install it from https://nodejs.org.`,
   );
   process.exit(2);
 }

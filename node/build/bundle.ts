@@ -7,8 +7,8 @@ import { MANIFEST, MEMBER_SCRIPTS, ESBUILD_OPTIONS, licenses } from "./bundling.
 import { plainMembers } from "./plain-members.ts";
 
 const OUTPUT = "dist/bin";
-/** Packages of many small modules, most of them unused. Loading them as they are takes 20 and 110 ms. */
-const INLINED = /^@(?:exodus|peculiar)\//;
+/** Packages of many small modules, most of them unused. Loading them as they are takes 20, 1,100, and 110 ms. */
+const INLINED = /^@(?:exodus|kubernetes|peculiar)\//;
 const SCRIPTS = {
   ...MEMBER_SCRIPTS,
   "quorate-operator": "operator/main",

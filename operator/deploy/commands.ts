@@ -1,17 +1,17 @@
-/** Entry point of `npm run deploy`, `undeploy`, `release`, `images` and `tarball`. */
+/** Entry point of `npm run deploy`, `undeploy`, `release`, and `tarball`. */
 import { ETCD_VERSION } from "../../src/base/version.ts";
 import { type Command, findCommand } from "../../src/process/command.ts";
 import {
   describeProblem,
   type FlagProblem,
+  parseFlags,
   PLAIN,
-  scanFlags,
 } from "../../src/process/flag-parser.ts";
-import { flagHelp, type FlagTable, text } from "../../src/process/flag.ts";
+import { boolean, flagHelp, type FlagTable, text } from "../../src/process/flag.ts";
 import { deploy } from "./deploy.ts";
 import { BUILDERS } from "./image.ts";
 import { Failure, say } from "./programs.ts";
-import { images, release } from "./release.ts";
+import { release } from "./release.ts";
 import { ARCHITECTURES, tarball } from "./tarball.ts";
 import { undeploy } from "./undeploy.ts";
 
@@ -49,14 +49,12 @@ const SCRIPTS: readonly (Command & { run(values: Values): void | Promise<void> }
   {
     words: "release",
     help: "Builds images, tarballs, chart, install manifest, npm packages, SBOM and checksums for --registry. Publishes nothing.",
-    flags: { ...IMAGE, output },
+    flags: {
+      ...IMAGE,
+      output,
+      "only-images": boolean(false, "build only the images, for this machine's architecture"),
+    },
     run: release,
-  },
-  {
-    words: "images",
-    help: "Builds only the images of a release, for this machine's architecture. Publishes nothing.",
-    flags: { ...IMAGE, output },
-    run: images,
   },
   {
     words: "tarball",
@@ -85,7 +83,10 @@ function readFlags(name: string, table: FlagTable, args: readonly string[]): Val
     throw new Failure(`Put -- before the flags: npm run ${name} -- --${takenByNpm}=…`);
   const error = (problem: FlagProblem): Failure =>
     new Failure(`${describeProblem(problem)}\nSee \`npm run ${name} -- --help\`.`);
-  const values = Object.fromEntries(scanFlags(table, args, { ...PLAIN, error }).given);
+  const parsed = parseFlags(table, args, { ...PLAIN, error });
+  const values = Object.fromEntries(
+    flags.filter(parsed.isSet).map((flag) => [flag, String(parsed.values[flag])]),
+  );
   const empty = flags.find((flag) => values[flag] === "");
   if (empty !== undefined) throw new Failure(`--${empty} is empty.`);
   return values;

@@ -22,7 +22,7 @@ import {
   saveImage,
 } from "./image.ts";
 import { CHART_PATH, INSTALL_PATH, withImage } from "./install-manifest.ts";
-import { adviceOnNode } from "./newer-node.ts";
+import { adviceOnNode, bundledNode } from "./newer-node.ts";
 import {
   Failure,
   ROOT,
@@ -38,22 +38,19 @@ import { releaseTag } from "./tag.ts";
 import { ARCHITECTURES, writeTarball } from "./tarball.ts";
 
 /** The development dependencies whose code the build bundles into the released programs. */
-const BUNDLED = ["@kubernetes/client-node", "d3-hierarchy", "preact", "uplot"];
+const BUNDLED = ["d3-hierarchy", "preact", "uplot"];
 
 export interface ReleaseOptions {
   readonly registry?: string;
   readonly builder?: string;
   readonly output?: string;
-}
-
-/** `npm run images`: only the images, for this machine's architecture. */
-export function images(options: ReleaseOptions): void {
-  writeImages(chooseTarget("images", options), findBuilder(options.builder));
+  readonly "only-images"?: string;
 }
 
 export async function release(options: ReleaseOptions): Promise<void> {
-  const target = chooseTarget("release", options);
+  const target = chooseTarget(options);
   const { image, etcdImage, output } = target;
+  if (options["only-images"] === "true") return writeImages(target, findBuilder(options.builder));
   requireProgram("helm", "Install it: https://helm.sh/docs/intro/install/");
   const builder = findBuilder(options.builder);
   writeImages(target, builder);
@@ -85,11 +82,11 @@ interface Target {
   readonly output: string;
 }
 
-/** Names the images and the output folder, which must be empty. `script` is the npm script to suggest in an error. */
-function chooseTarget(script: string, { registry, output: folder }: ReleaseOptions): Target {
+/** Names the images and the output folder, which must be empty. */
+function chooseTarget({ registry, output: folder }: ReleaseOptions): Target {
   if (registry === undefined)
     throw new Failure(
-      `Name the registry that will have the image: npm run ${script} -- --registry=HOST/PATH`,
+      "Name the registry that will have the image: npm run release -- --registry=HOST/PATH",
     );
   const image = imageIn(repositoryIn(registry), releaseTag());
   // kubeadm lets users choose the registry and the tag of etcd's image, but not its name.
@@ -132,12 +129,22 @@ function writeBillOfMaterials(file: string): void {
   }
   withFolder((folder) => {
     const copy = join(folder, "quorate");
-    // The second file describes a local package on which the root package depends.
-    for (const path of ["package-lock.json", "node/bin/bundled/package.json"])
-      cpSync(join(ROOT, path), join(copy, path));
+    cpSync(join(ROOT, "package-lock.json"), join(copy, "package-lock.json"));
     writeFileSync(join(copy, "package.json"), JSON.stringify(packageJson));
     const flags = ["--sbom-format=cyclonedx", "--omit=dev", "--package-lock-only"];
-    writeFileSync(file, capture(["npm", "sbom", `--prefix=${copy}`, ...flags]));
+    const bill = JSON.parse(capture(["npm", "sbom", `--prefix=${copy}`, ...flags])) as {
+      readonly components: object[];
+    };
+    // The tarballs contain Node, which is no dependency.
+    const { version } = bundledNode;
+    for (const name of Object.keys(bundledNode.integrity).map((each) => `node-linux-${each}`))
+      bill.components.push({
+        type: "application",
+        name,
+        version,
+        purl: `pkg:npm/${name}@${version}`,
+      });
+    writeFileSync(file, JSON.stringify(bill, null, 2));
   });
 }
 

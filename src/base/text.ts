@@ -3,7 +3,7 @@
  * code "configuration", and contain nothing of the text, which may be a secret. Their messages begin with the parameter `where`,
  * which names the input, such as the path of a file.
  *
- * quorate-client must not import this file: it runs on Node 20 as CommonJS, and `@exodus/bytes` is an ES module.
+ * quorate-client must not import this file: it does not depend on `@exodus/bytes`.
  */
 import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
 import { QuorateError } from "./errors.ts";

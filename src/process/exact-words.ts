@@ -32,10 +32,8 @@ export function exactEnvironment(): Environment {
 
 /** Returns the entries of a file in /proc, or none if it cannot be read. */
 function originalsIn(file: "cmdline" | "environ"): Buffer[] {
-  // node/bin/launch.js sets this variable if it runs the program as its child. Only the launcher then has the original bytes.
-  const isLaunched = process.env["QUORATE_LAUNCHER_PID"] === String(process.ppid);
   try {
-    const text = readFileSync(`/proc/${isLaunched ? process.ppid : "self"}/${file}`, "latin1");
+    const text = readFileSync(`/proc/self/${file}`, "latin1");
     return text
       .split("\0")
       .slice(0, -1)

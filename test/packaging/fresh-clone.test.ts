@@ -1,3 +1,4 @@
+// @needs released-node
 /** The commands that people run first in a clone, with a stand-in for npm and for the command itself. */
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
@@ -7,54 +8,37 @@ import { ROOT } from "../support/scan.ts";
 import { StandIns } from "../support/stand-ins.ts";
 import { run, succeed, tool } from "../support/tools.ts";
 
-for (const name of ["deploy", "undeploy", "release", "tarball"])
+const DEPLOYMENT = ["deploy", "undeploy", "release", "tarball"];
+
+/** Returns the command that runs a script in a clone without dependencies. */
+function cloneInto(folder: string, script: string): string[] {
+  const clone = join(folder, "clone");
+  for (const path of ["package.json", "node/bin", "node/build/scripts.js"])
+    cpSync(join(ROOT, path), join(clone, path), { recursive: true });
+  return [process.execPath, tool("npm"), "--prefix", clone, "--silent", "run", script];
+}
+
+for (const name of DEPLOYMENT)
   it(`npm run ${name} installs the dependencies until that has succeeded once`, async () => {
-    using standIns = new StandIns({ npm: "", node: "" }, ["sh"]);
+    using standIns = new StandIns({ npm: "" }, ["sh", "node"]);
     const { folder } = standIns;
-    for (const file of ["package.json", "operator/deploy/run.sh"])
-      cpSync(join(ROOT, file), join(folder, file));
-    const command = [process.execPath, tool("npm"), "--prefix", folder, "run", name];
+    const command = [...cloneInto(folder, name), "--", "--output=a b"];
+    mkdirSync(join(folder, "clone/operator/deploy"), { recursive: true });
+    const program = "console.log(process.argv.slice(2).join())";
+    writeFileSync(join(folder, "clone/operator/deploy/commands.ts"), program);
     // As an interrupted installation leaves it.
-    mkdirSync(join(folder, "node_modules"));
+    mkdirSync(join(folder, "clone/node_modules"));
+    assert.equal(await succeed(command, { env: { PATH: folder } }), `${name},--output=a b\n`);
+    writeFileSync(join(folder, "clone/node_modules/.package-lock.json"), "{}");
     await succeed(command, { env: { PATH: folder } });
-    writeFileSync(join(folder, "node_modules/.package-lock.json"), "{}");
-    await succeed(command, { env: { PATH: folder } });
-    const own = `node operator/deploy/commands.ts ${name}`;
-    const check = "node node/bin/check-node.js";
-    assert.deepEqual(standIns.calls(), [check, "npm ci", own, check, own]);
+    assert.deepEqual(standIns.calls(), ["npm ci"]);
   });
 
-for (const name of ["start", "test"])
-  for (const [platform, remedy] of [
-    ["darwin", "nvm install 26"],
-    ["linux", "npm ci"],
-  ])
-    it(`npm ${name} with an old Node on ${platform} says in one line how to get a new one`, async () => {
-      const pretend = `Object.defineProperties(process, { platform: { value: \\"${platform}\\" }, versions: { value: { node: \\"20.19.0\\" } } })`;
-      const node = `exec "${process.execPath}" "--import=data:text/javascript,${pretend}" "$@"`;
-      using standIns = new StandIns({ node }, ["sh"]);
-      const { folder } = standIns;
-      const clone = join(folder, "clone");
-      for (const path of ["package.json", "node/bin"])
-        cpSync(join(ROOT, path), join(clone, path), { recursive: true });
-      const command = [process.execPath, tool("npm"), "--prefix", clone, "--silent", name];
-      const { code, stderr } = await run(command, { env: { PATH: folder } });
-      assert.match(stderr, new RegExp(`^This command needs Node 26 .*\`${remedy}\`.*\n$`));
-      assert.equal(code, 2);
-    });
-
-it("an old Node is named as the problem where no other can be fetched", async () => {
-  const check = (platform: string, node: string): ReturnType<typeof run> => {
-    const pretend = `Object.defineProperties(process, { platform: { value: "${platform}" }, versions: { value: { node: "${node}" } } })`;
-    return run([
-      process.execPath,
-      `--import=data:text/javascript,${pretend}`,
-      join(ROOT, "node/bin/check-node.js"),
-    ]);
-  };
-  const { code, stderr } = await check("darwin", "20.19.0");
-  assert.equal(code, 2);
-  assert.match(stderr, /needs Node 26 or newer/);
-  assert.equal((await check("darwin", "26.0.0")).code, 0);
-  assert.equal((await check("linux", "20.19.0")).code, 0);
-});
+for (const name of ["start", "test", "prepare", ...DEPLOYMENT])
+  it(`npm run ${name} with an old Node says in one line how to get a new one`, async () => {
+    using standIns = new StandIns({ node: `exec "${tool("released-node")}" "$@"` }, ["sh"]);
+    const { folder } = standIns;
+    const { code, stderr } = await run(cloneInto(folder, name), { env: { PATH: folder } });
+    assert.match(stderr, /^quorate: needs Node 26.15 or newer, but this is 24\..*nodejs.org.\n$/);
+    assert.equal(code, 2);
+  });

@@ -1,6 +1,5 @@
-// @needs control-plane, oldest-node
-/** The slower ways to install quorate on Node 20: from a git URL, globally, and without install scripts. */
-import assert from "node:assert/strict";
+// @needs control-plane
+/** The slower ways to install quorate: from a git URL, globally, and without install scripts. */
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
@@ -36,11 +35,10 @@ describe("the package quorate", () => {
     machine.delete();
   });
 
-  it("works from a git URL, and leaves the application its Node", async () => {
+  it("works from a git URL", async () => {
     const application = machine.application("from-git");
     await machine.install(application, url);
     await assertProgramsWork(machine, join(application, "node_modules/.bin"), server);
-    assert.match(await machine.nodeOfScripts(application), /^v20\./);
   });
 
   it("works globally from the tarball of a git URL, also if npm runs no install scripts", async () => {
@@ -54,10 +52,6 @@ describe("the package quorate", () => {
       "--ignore-scripts",
       tarball,
     );
-    // Each of them finds no Node 26, and fetches it.
-    const version = machine.command(machine.home, [join(prefix, "bin/quorate"), "--version"]);
-    for (const text of await Promise.all([succeed(version), succeed(version)]))
-      assert.match(text, /^node v26\./m);
     await assertProgramsWork(machine, join(prefix, "bin"), server);
   });
 });

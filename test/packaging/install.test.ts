@@ -1,5 +1,5 @@
-// @needs control-plane, oldest-node
-/** The two packages from `npm pack`, installed by npm in applications on Node 20. */
+// @needs control-plane, released-node
+/** The two packages from `npm pack`, installed by npm in applications. */
 import assert from "node:assert/strict";
 import {
   cpSync,
@@ -16,7 +16,7 @@ import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { ROOT } from "../support/scan.ts";
 import { Cluster } from "../support/cluster.ts";
 import { clientPrograms, isFiniteExample } from "../support/package.ts";
-import { succeed } from "../support/tools.ts";
+import { run, succeed, tool } from "../support/tools.ts";
 import { ApiServer } from "../conformance/operator/crd/server.ts";
 import { Machine, assertProgramsWork } from "../conformance/support/installation.ts";
 
@@ -54,41 +54,45 @@ describe("the package quorate-client", () => {
     const files = ["typed.mts", "typed.cts"];
     for (const file of files) writeFileSync(join(application, file), code);
     const tsc = [join(ROOT, "node_modules/.bin/tsc"), "--strict", "--noEmit", "--types", "node"];
-    for (const module of ["node16", "preserve"])
-      await succeed(machine.command(application, [...tsc, "--module", module, ...files], 26));
+    for (const module of ["nodenext", "preserve"])
+      await succeed(machine.command(application, [...tsc, "--module", module, ...files]));
   });
 
   describe("runs", { concurrency: true }, () => {
-    for (const version of [20, 26] as const) {
-      const node = (...words: readonly string[]): Promise<string> =>
-        succeed(machine.command(application, ["node", ...words], version), { timeoutMs: 120_000 });
+    const node = (...words: readonly string[]): Promise<string> =>
+      succeed(machine.command(application, ["node", ...words]), { timeoutMs: 120_000 });
 
-      it(`with the same exports for import and require, on Node ${version}`, async () => {
-        const names = Object.keys(await import("../../src/client/client.ts"));
-        const code = `const required = require("quorate-client");
-          import("quorate-client").then((imported) => console.log(process.version,
+    it("with the same exports for import and require", async () => {
+      const names = Object.keys(await import("../../src/client/client.ts"));
+      const code = `const required = require("quorate-client");
+          import("quorate-client").then((imported) => console.log(
             Object.keys(required).filter((name) => imported[name] === required[name]).sort().join()));`;
-        assert.match(await node("-e", code), new RegExp(`^v${version}\\.\\S+ ${names.join()}\n$`));
-      });
+      assert.equal(await node("-e", code), `${names.join()}\n`);
+    });
 
-      it(`the programs of the manual and the examples, on Node ${version}`, async (context) => {
-        const cluster = await Cluster.start({ product: "quorate", members: 1 });
-        context.after(() => cluster.stop());
-        const { endpoint } = cluster.member(0);
-        const pages = ["docs/client-library.md", "src/client/README.md"];
-        for (const code of pages.flatMap((page) => clientPrograms(page, endpoint))) {
-          writeFileSync(join(application, `hello-${version}.mjs`), code);
-          await node(`hello-${version}.mjs`);
-        }
-        const folder = join(application, `examples-${version}`);
-        cpSync(join(ROOT, "src/client/examples"), folder, { recursive: true });
-        const examples = globSync(join(folder, "*.mjs")).filter(isFiniteExample);
-        assert.notEqual(examples.length, 0);
-        const commandOf = (file: string): string[] =>
-          machine.command(application, [`QUORATE_ENDPOINTS=${endpoint}`, "node", file], version);
-        await Promise.all(examples.map((file) => succeed(commandOf(file))));
-      });
-    }
+    it("the programs of the manual and the examples", async (context) => {
+      const cluster = await Cluster.start({ product: "quorate", members: 1 });
+      context.after(() => cluster.stop());
+      const { endpoint } = cluster.member(0);
+      const pages = ["docs/client-library.md", "src/client/README.md"];
+      for (const code of pages.flatMap((page) => clientPrograms(page, endpoint))) {
+        writeFileSync(join(application, "hello.mjs"), code);
+        await node("hello.mjs");
+      }
+      const folder = join(application, "examples");
+      cpSync(join(ROOT, "src/client/examples"), folder, { recursive: true });
+      const examples = globSync(join(folder, "*.mjs")).filter(isFiniteExample);
+      assert.notEqual(examples.length, 0);
+      const commandOf = (file: string): string[] =>
+        machine.command(application, [`QUORATE_ENDPOINTS=${endpoint}`, "node", file]);
+      await Promise.all(examples.map((file) => succeed(commandOf(file))));
+    });
+  });
+
+  it("names the Node that it needs to an application on an older one", async () => {
+    const command = [tool("released-node"), "-e", 'require("quorate-client")'];
+    const { stderr } = await run(command, { cwd: application });
+    assert.match(stderr, /^Error: quorate-client needs Node 26.15 or newer, but this is 24\./m);
   });
 });
 
@@ -99,18 +103,6 @@ describe("the package quorate", () => {
   before(async () => {
     await inCheckout("npm", "pack");
     await machine.install(application, join(machine.checkout, `quorate-${QUORATE_VERSION}.tgz`));
-  });
-
-  it("does not change which Node the application's scripts run, also after the next npm install", async () => {
-    assert.match(await machine.nodeOfScripts(application), /^v20\./);
-    await machine.install(application);
-    assert.match(await machine.nodeOfScripts(application), /^v20\./);
-  });
-
-  it("needs no registry once it is installed", async () => {
-    const offline = ["npm_config_offline=true", `npm_config_cache=${join(machine.home, "empty")}`];
-    const command = [...offline, "node_modules/.bin/quorate", "--version"];
-    assert.match(await succeed(machine.command(application, command)), /^node v26\./m);
   });
 
   it("has programs that do their jobs", async (context) => {

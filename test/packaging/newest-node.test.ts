@@ -1,5 +1,5 @@
 // @needs newest-node
-/** The launcher uses the machine's own Node if that is recent, so later versions must work too. */
+/** The programs run on the machine's own Node, so later versions must work too. */
 import assert from "node:assert/strict";
 import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";

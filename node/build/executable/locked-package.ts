@@ -8,21 +8,17 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-interface Lock {
-  readonly packages: Readonly<Record<string, { version: string; integrity: string } | undefined>>;
+export interface Locked {
+  readonly version: string;
+  readonly integrity: string;
 }
 
-/**
- * Returns the files at `paths` in a package, in the version that package-lock.json names. The package comes from npm's cache or
- * registry.
- */
+/** Returns the files at `paths` in a package, which comes from npm's cache or registry. */
 export function readLockedPackageFiles<Key extends string>(
   name: string,
+  locked: Locked,
   paths: Readonly<Record<Key, string>>,
 ): Record<Key, Buffer> {
-  const { packages } = JSON.parse(readFileSync("package-lock.json", "utf8")) as Lock;
-  const locked = packages[`node_modules/${name}`];
-  if (locked === undefined) throw new Error(`package-lock.json has no ${name}`);
   const nameAtVersion = `${name}@${locked.version}`;
   const tempDir = mkdtempSync(join(tmpdir(), "quorate-"));
   try {
@@ -34,11 +30,11 @@ export function readLockedPackageFiles<Key extends string>(
       tempDir,
       `${name.replace("@", "").replace("/", "-")}-${locked.version}.tgz`,
     );
-    // `npm pack` checks the archive only against the registry's own checksum, so check it against the lock file here.
+    // `npm pack` checks the archive only against the registry's own checksum, so check it against ours here.
     const actual = `sha512-${createHash("sha512").update(readFileSync(archive)).digest("base64")}`;
     if (actual !== locked.integrity)
       throw new Error(
-        `the registry's ${nameAtVersion} has the checksum ${actual}, but package-lock.json has ${locked.integrity}`,
+        `the registry's ${nameAtVersion} has the checksum ${actual}, not ${locked.integrity}`,
       );
     const archivePaths = Object.values<string>(paths).map((path) => `package/${path}`);
     execFileSync("tar", ["-xzf", archive, "-C", tempDir, "--no-same-owner", ...archivePaths]);

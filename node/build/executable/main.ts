@@ -9,7 +9,7 @@ import { NO_WARNINGS, V8_FLAGS } from "../../runtime/node-flags.ts";
 import { type Addon, LOADER } from "../../executable/names.ts";
 import { bundleScripts } from "./assets.ts";
 import { buildExecutable } from "./executable.ts";
-import { readLockedPackageFiles } from "./locked-package.ts";
+import { type Locked, readLockedPackageFiles } from "./locked-package.ts";
 import { ARM64, X64 } from "./prologue.ts";
 
 const LEVELDB_PACKAGE = "node_modules/classic-level";
@@ -24,14 +24,29 @@ const target = TARGETS.get(architecture);
 if (folder === undefined || target === undefined)
   throw new Error(`the arguments are a folder and one of ${[...TARGETS.keys()].join(", ")}`);
 
-// These packages are specific to the architecture. They come from npm, in the versions that package-lock.json names.
-const node = readLockedPackageFiles(`node-linux-${architecture}`, {
-  program: "bin/node",
-  license: "LICENSE",
-});
-const koffi = readLockedPackageFiles(`@koromix/koffi-linux-${architecture}`, {
-  addon: `linux_${architecture}/koffi.node`,
-});
+// These packages are specific to the architecture. They come from npm, in the versions that node.json and package-lock.json name.
+const lock = JSON.parse(readFileSync("package-lock.json", "utf8")) as {
+  packages: Record<string, Locked>;
+};
+const pinned = JSON.parse(readFileSync("node/build/executable/node.json", "utf8")) as {
+  version: string;
+  integrity: Record<string, string>;
+};
+const node = readLockedPackageFiles(
+  `node-linux-${architecture}`,
+  { ...pinned, integrity: pinned.integrity[architecture] ?? "" },
+  {
+    program: "bin/node",
+    license: "LICENSE",
+  },
+);
+const koffi = readLockedPackageFiles(
+  `@koromix/koffi-linux-${architecture}`,
+  lock.packages[`node_modules/@koromix/koffi-linux-${architecture}`] as Locked,
+  {
+    addon: `linux_${architecture}/koffi.node`,
+  },
+);
 const addons: Record<Addon, Buffer> = {
   "classic-level.addon": readFileSync(
     `${LEVELDB_PACKAGE}/prebuilds/linux-${architecture}/${target.levelDbAddon}`,

@@ -1,13 +1,12 @@
-/** A user's machine with Node 20, on which npm installs Quorate outside the checkout. Needs npm's registry. */
+/** A user's machine, on which npm installs Quorate outside the checkout. Needs npm's registry. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import {
   cpSync,
-  existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
-  realpathSync,
   rmSync,
   writeFileSync,
 } from "node:fs";
@@ -15,25 +14,15 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { ROOT } from "../../support/scan.ts";
 import { Cluster, freePorts } from "../../support/cluster.ts";
-import { Running, run, succeed, tool, until } from "../../support/tools.ts";
+import { Running, run, succeed, until } from "../../support/tools.ts";
 import type { ApiServer } from "../operator/crd/server.ts";
 
 const WAIT_MS_MAX = 600_000;
-
-/** The folder in which `node` is the oldest version that the client library and the installer support. */
-export function oldestNode(): string {
-  return dirname(realpathSync(tool("oldest-node")));
-}
 
 export class Machine {
   readonly home: string = mkdtempSync(join(tmpdir(), "quorate-install-"));
   /** The files that git tracks, as they are now. */
   readonly checkout: string = join(this.home, "quorate");
-  /** The folder of each `node`. */
-  readonly nodes: Readonly<Record<20 | 26, string>> = {
-    20: oldestNode(),
-    26: dirname(process.execPath),
-  };
 
   prepare(): void {
     const tracked = execFileSync("git", ["ls-files", "-z"], { cwd: ROOT, encoding: "utf8" });
@@ -41,20 +30,23 @@ export class Machine {
       cpSync(join(ROOT, file), join(this.checkout, file));
   }
 
-  /** Makes the folder of an application, whose script `which` prints the version of Node. */
+  /** Makes the folder of an application. */
   application(name: string): string {
     const folder = join(this.home, name);
     mkdirSync(folder);
-    writeFileSync(join(folder, "package.json"), JSON.stringify({ scripts: { which: "node -v" } }));
+    writeFileSync(join(folder, "package.json"), "{}");
     return folder;
   }
 
   /** `words` as typed in `folder`, without the programs and settings that `npm run` has given this test. */
-  command(folder: string, words: readonly string[], node: 20 | 26 = 20): string[] {
+  command(folder: string, words: readonly string[]): string[] {
     const inherited = /^(npm_(package_|lifecycle_|config_(local_|global_)?prefix)|INIT_CWD$)/;
     const unset = Object.keys(process.env).filter((name) => inherited.test(name));
     const path = (process.env["PATH"] ?? "").split(delimiter);
-    const own = [this.nodes[node], ...path.filter((each) => !each.includes("node_modules"))];
+    const own = [
+      dirname(process.execPath),
+      ...path.filter((each) => !each.includes("node_modules")),
+    ];
     return [
       "env",
       `--chdir=${folder}`,
@@ -66,17 +58,12 @@ export class Machine {
     ];
   }
 
-  /** Runs `npm install` on Node 20. Resolves with npm's warnings. */
+  /** Runs `npm install`. Resolves with npm's warnings. */
   async install(folder: string, ...words: readonly string[]): Promise<string> {
     const command = this.command(folder, ["npm", "install", ...words]);
     const { code, stderr } = await run(command, { timeoutMs: WAIT_MS_MAX });
     assert.equal(code, 0, stderr);
     return stderr;
-  }
-
-  /** The Node that an application's scripts run. */
-  async nodeOfScripts(application: string): Promise<string> {
-    return (await succeed(this.command(application, ["npm", "run", "--silent", "which"]))).trim();
   }
 
   delete(): void {
@@ -152,7 +139,7 @@ const JOBS: Readonly<Record<string, Job>> = {
   },
 };
 
-/** Lets each program that npm has linked into `bin` do its job on Node 20. */
+/** Lets each program that npm has linked into `bin` do its job. */
 export async function assertProgramsWork(
   machine: Machine,
   bin: string,
@@ -160,7 +147,7 @@ export async function assertProgramsWork(
 ): Promise<void> {
   const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { bin: object };
   assert.deepEqual(Object.keys(JOBS), Object.keys(manifest.bin));
-  assert.ok(!existsSync(join(bin, "node")), "npm has linked no Node");
+  assert.deepEqual(globSync("**/bin/node", { cwd: dirname(bin) }), [], "npm has installed no Node");
   const namespace = server.name();
   await server.kubectl("create", "namespace", namespace);
   const sample = readFileSync(join(ROOT, "manifests/samples/cluster-smallest.yaml"), "utf8");

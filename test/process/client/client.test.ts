@@ -340,7 +340,7 @@ describe("a client", () => {
     const onWarning = (warning: Error): void => void warnings.push(warning.message);
     process.on("warning", onWarning);
     const { signal } = new AbortController();
-    // The default of Node 20.
+    // A signal has no limit by default, but an application may set one.
     setMaxListeners(10, signal);
     const calls = Array.from({ length: 50 }, () => client.kv.get("k", { signal }));
     const watches = Array.from({ length: 20 }, () => client.watch("k", { signal }));

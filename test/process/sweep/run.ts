@@ -96,7 +96,8 @@ async function trace(phase: Phase): Promise<Coverage> {
 async function runCases(cases: readonly Case[], coverage: Coverage): Promise<void> {
   const attempt = async (job: Job, one: Case): Promise<boolean> => {
     const outcome = await job.run(one.phase, one);
-    if (outcome.failure !== null) fail(`npm run sweep -- --case ${nameOf(one)}`, outcome.failure);
+    if (outcome.failure !== null)
+      fail(`node test/process/sweep/run.ts --case ${nameOf(one)}`, outcome.failure);
     if (!outcome.hasFired) console.log(`did not fire: ${nameOf(one)}`);
     coverage.add(one, outcome);
     return outcome.hasFired;

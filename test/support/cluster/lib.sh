@@ -8,9 +8,8 @@ ETCD_VERSION=${ETCD_VERSION:-3.7.4}
 # The module with etcd's `benchmark` is published less often than the server's.
 BENCHMARK_VERSION=${BENCHMARK_VERSION:-3.7.3}
 ETCD_3_6_VERSION=${ETCD_3_6_VERSION:-3.6.18}
-# These three are the oldest minor versions that the manual supports.
+# These two are the oldest minor versions that the manual supports.
 OLDEST_K8S_VERSION=${OLDEST_K8S_VERSION:-1.31.4}
-OLDEST_NODE_VERSION=${OLDEST_NODE_VERSION:-20.20.2}
 HELM_VERSION=${HELM_VERSION:-3.17.1}
 HELM_4_VERSION=${HELM_4_VERSION:-4.2.0}
 CERT_MANAGER_VERSION=${CERT_MANAGER_VERSION:-1.21.4}

@@ -35,7 +35,7 @@ export const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   h2spec: ["h2spec"],
   otlp: ["otlp-receiver"],
   "newest-node": ["newest-node"],
-  "oldest-node": ["oldest-node"],
+  "released-node": ["released-node"],
   actionlint: ["actionlint"],
   shells: ["zsh", "fish"],
   browser: ["chromium"],

@@ -84,6 +84,7 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
     paths: ["operator", "charts", "manifests"],
     adds: ["conformance/operator/oldest-kubernetes.test.ts"],
   },
+  { paths: ["operator", "src"], adds: ["packaging/restore-job.test.ts"] },
   {
     paths: ["charts", "manifests"],
     adds: ["conformance/operator-alerts.test.ts"],
@@ -91,8 +92,8 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
   { paths: ["Dockerfile", ".dockerignore"], adds: ["packaging/image.test.ts"] },
   { paths: ["README.md", "docs"], adds: ["packaging/manual.test.ts"] },
   {
-    paths: ["package.json", "package-lock.json", "node/bin", "node/executable"],
-    adds: ["bundled-node", "fresh-clone", "launcher", "package", "tarball"].map(
+    paths: ["package.json", "package-lock.json", "node/bin", "node/build"],
+    adds: ["fresh-clone", "launcher", "package", "restore-job", "tarball"].map(
       (name) => `packaging/${name}.test.ts`,
     ),
   },

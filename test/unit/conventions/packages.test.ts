@@ -9,6 +9,7 @@ interface Manifest {
   readonly version: string;
   readonly license: string;
   readonly engines: object;
+  readonly scripts: Readonly<Record<string, string>>;
   readonly files: readonly string[];
   readonly dependencies: Readonly<Record<string, string>>;
 }
@@ -16,13 +17,20 @@ interface Manifest {
 const read = (folder: string): Manifest =>
   JSON.parse(readFileSync(join(ROOT, folder, "package.json"), "utf8")) as Manifest;
 
-it("quorate-client has the version, license, and @grpc/grpc-js of quorate, and no other dependency", () => {
+it("quorate-client has the version, license, Node, and @grpc/grpc-js of quorate, and no other dependency", () => {
   const [whole, client] = [read("."), read("src/client")];
-  for (const field of ["version", "license"] as const)
+  for (const field of ["version", "license", "engines"] as const)
     assert.deepEqual(client[field], whole[field], field);
-  // Applications that use a released client may run on Node 20.
-  assert.deepEqual([client.engines, whole.engines], [{ node: ">=20" }, { node: ">=26" }]);
   assert.deepEqual(client.dependencies, { "@grpc/grpc-js": whole.dependencies["@grpc/grpc-js"] });
+});
+
+it("quorate has at most 15 scripts, none of which is a shell program or runs when the package is installed", () => {
+  const { scripts } = read(".");
+  assert.ok(Object.keys(scripts).length <= 15);
+  for (const [name, command] of Object.entries(scripts)) {
+    assert.doesNotMatch(name, /install$/);
+    assert.match(command, /^(node|oxfmt) [\w ./:=-]+$/);
+  }
 });
 
 const FOR_CONTRIBUTORS = /^docs\/(architecture|development)\.md$/;

@@ -27,8 +27,8 @@ const PACKAGE = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as 
 
 /** Files that a user, npm or a worker starts. */
 function entryPoints(): string[] {
-  const shellScripts = readTree(PRODUCT, /\.sh$/).map(({ text }) => text);
-  const commands = [...Object.values(PACKAGE.scripts), ...shellScripts].join(" ");
+  const steps = readFileSync(join(ROOT, "node/build/scripts.js"), "utf8");
+  const commands = [...Object.values(PACKAGE.scripts), steps].join(" ");
   const started = [...commands.matchAll(/[\w./-]+\.[jt]s\b/g)].map((match) =>
     match[0].replace("./", ""),
   );
@@ -36,6 +36,7 @@ function entryPoints(): string[] {
     ...started,
     ...Object.values(PACKAGE.bin),
     ...readTree(["src/client/examples"], /\.mjs$/).map(({ path }) => path),
+    "src/client/entry.ts",
     "node/main.ts",
     "node/console/page/main.tsx",
     "node/build/executable/main.ts",
