@@ -3,7 +3,6 @@
  * changes arrive as commands, which are proposed in order, without waiting for each one to be applied.
  */
 import { toError } from "../../src/api/api-errors.ts";
-import { deferred, type Deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { EntryKind } from "../../src/raft/types.ts";
 import { encodeCommand, INTERNAL_ORIGIN } from "../../src/state-machine/command.ts";
@@ -23,8 +22,8 @@ export class Pipeline implements FollowedLog {
   #pendingCommands = 0;
   #pendingBytes = 0;
   #failure: QuorateError | null = null;
-  #nextProgress: Deferred<void> | null = null;
-  readonly #failed: Deferred<never> = deferred();
+  #nextProgress: PromiseWithResolvers<void> | null = null;
+  readonly #failed: PromiseWithResolvers<never> = Promise.withResolvers();
 
   constructor(context: Pick<Replica, "loop" | "requestIds">, onReading: () => void) {
     this.#context = context;
@@ -66,7 +65,7 @@ export class Pipeline implements FollowedLog {
 
   /** Resolves when the next command is applied or has failed. */
   #waitForProgress(): Promise<void> {
-    this.#nextProgress ??= deferred();
+    this.#nextProgress ??= Promise.withResolvers();
     return this.#nextProgress.promise;
   }
 

@@ -4,7 +4,6 @@
  * answer could be older than the call.
  */
 import { setImmediate as turn } from "node:timers/promises";
-import { deferred, type Deferred } from "../../src/base/deferred.ts";
 
 /** The most requests in flight. While this limit is reached, all new callers share the next request. */
 const IN_FLIGHT_MAX = 8;
@@ -15,7 +14,7 @@ export class SharedAnswers<T> {
   #nextAnswer: Promise<T> | null = null;
   #inFlight = 0;
   /** Resolves when one of the requests in flight ends, and is then replaced. */
-  #requestEnded: Deferred<void> = deferred();
+  #requestEnded: PromiseWithResolvers<void> = Promise.withResolvers();
 
   constructor(ask: () => Promise<T>) {
     this.#ask = ask;
@@ -36,7 +35,7 @@ export class SharedAnswers<T> {
     } finally {
       this.#inFlight--;
       this.#requestEnded.resolve();
-      this.#requestEnded = deferred();
+      this.#requestEnded = Promise.withResolvers();
     }
   }
 }

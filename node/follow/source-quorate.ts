@@ -8,7 +8,6 @@ import { type Command, decodeCommand, encodeFollowedEntry } from "../../src/api/
 import type { LogRecord } from "../../src/api/gen/log.ts";
 import { AlarmAction } from "../../src/api/gen/maintenance.ts";
 import { EMPTY } from "../../src/base/bytes.ts";
-import { type Deferred, deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { type Client, ClientError, type LogReader, LogGoneError } from "../../src/client/client.ts";
 import { isOtherHistory } from "../../src/client/other-history.ts";
@@ -30,7 +29,7 @@ export class QuorateSource implements Source {
   readonly #context: Replica;
   readonly #client: Client;
   /** Resolves once the stream of the source's log is open. */
-  readonly #reader: Deferred<LogReader> = deferred();
+  readonly #reader: PromiseWithResolvers<LogReader> = Promise.withResolvers();
   #revision = 0;
 
   constructor(context: Replica, client: Client) {

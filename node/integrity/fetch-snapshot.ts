@@ -5,7 +5,6 @@ import type { RebuildRequest, SnapshotHeader } from "../../src/api/gen/peer.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import type { Backend } from "../../src/backend/backend.ts";
 import { openStore } from "../../src/backend/open-store.ts";
-import { deferred, type Deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -84,7 +83,7 @@ export async function fetchSnapshot(
 
 /** Provides the store into which the `SnapshotReceiver` writes. `done` resolves with its directory once it is complete. */
 class FetchTarget implements SnapshotTarget {
-  readonly done: Deferred<string> = deferred<string>();
+  readonly done: PromiseWithResolvers<string> = Promise.withResolvers<string>();
   readonly copy: CopyProgress;
   readonly #parts: FetchParts;
   readonly #request: SnapshotRequest;

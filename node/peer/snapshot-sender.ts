@@ -14,7 +14,6 @@ import type { SnapshotChunk, SnapshotHeader, SnapshotReply } from "../../src/api
 import type { BackendRow, BackendView } from "../../src/backend/backend.ts";
 import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
 import { crc32 } from "../../src/base/checksum.ts";
-import { deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { ControlGroup } from "../runtime/control-group.ts";
 import { withChecksum } from "./checksum.ts";
@@ -64,7 +63,7 @@ export class SnapshotSender {
   #isComplete = false;
   #failure: Error | null = null;
   /** Resolved and replaced by `#wake`, so that `#waitUntil` checks its condition again. */
-  #progress = deferred<void>();
+  #progress = Promise.withResolvers<void>();
 
   /** `lastReplySeconds`: how long the peer may take once everything was sent. */
   constructor(header: SnapshotHeader, lastReplySeconds: number = NO_PROGRESS_SECONDS) {
@@ -174,7 +173,7 @@ export class SnapshotSender {
 
   #wake(): void {
     const progress = this.#progress;
-    this.#progress = deferred<void>();
+    this.#progress = Promise.withResolvers<void>();
     progress.resolve();
   }
 }

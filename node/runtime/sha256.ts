@@ -4,7 +4,6 @@
  */
 import { createHash } from "node:crypto";
 import { Worker } from "node:worker_threads";
-import { deferred, type Deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { threadScript } from "../../src/base/thread-script.ts";
 import type { Sha256Task } from "./sha256-thread.ts";
@@ -45,7 +44,7 @@ class ThreadSha256 implements Sha256 {
   /** How many tasks the thread has not answered yet. Each of them occupies a slot. */
   #unanswered = 0;
   /** Resolved by the thread's next answer, which is null for a hashed slot, or the digest. */
-  #answer: Deferred<Uint8Array | null> | null = null;
+  #answer: PromiseWithResolvers<Uint8Array | null> | null = null;
   #error: QuorateError | null = null;
 
   constructor() {
@@ -105,7 +104,7 @@ class ThreadSha256 implements Sha256 {
   /** Rejects once the thread has failed. */
   #nextAnswer(): Promise<Uint8Array | null> {
     if (this.#error !== null) return Promise.reject(this.#error);
-    this.#answer = deferred();
+    this.#answer = Promise.withResolvers();
     return this.#answer.promise;
   }
 }

@@ -13,7 +13,6 @@ import {
   writeFileSync,
 } from "node:fs";
 import { statfs } from "node:fs/promises";
-import { blockBytesOf } from "../../src/process/block-size.ts";
 
 /** The type of ext2, ext3, and ext4 in statfs(2). On other file systems, `bfree` may count blocks that no user gets. */
 const EXT4 = 0xef53;
@@ -44,8 +43,7 @@ export function diskSizeNow(directory: string): DiskSize {
 }
 
 function toDiskSize(directory: string, stats: StatsFs): DiskSize {
-  const { type, blocks, bfree, bavail } = stats;
-  const blockBytes = blockBytesOf(stats);
+  const { type, blocks, bfree, bavail, frsize: blockBytes } = stats;
   // `bfree` counts all free blocks, and `bavail` only those that every user may take. The difference is reserved.
   const freeWithReserve = bfree - Math.min(Math.ceil(blocks * METADATA_SHARE), METADATA_BLOCKS_MAX);
   const hasReserve = type === EXT4 && freeWithReserve > bavail;

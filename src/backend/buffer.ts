@@ -21,7 +21,6 @@
 import { assert, assertDefined, verify } from "../base/assert.ts";
 import { toKey } from "../base/bytes.ts";
 import { crc32 } from "../base/checksum.ts";
-import { deferred, type Deferred } from "../base/deferred.ts";
 import { SlabAllocator } from "../base/slabs.ts";
 import type { Backend, BackendView, BucketReader, BucketWriter } from "./backend.ts";
 import { type Overlaid, PendingBatch } from "./batch.ts";
@@ -512,7 +511,7 @@ function contributionOfKnown(recordKey: Uint8Array, known: Uint8Array | Summary)
 
 /** Callers that wait until everything up to a seal is committed, oldest first. */
 class SealQueue<T> {
-  readonly #waiting: { readonly seal: number; readonly done: Deferred<T> }[] = [];
+  readonly #waiting: { readonly seal: number; readonly done: PromiseWithResolvers<T> }[] = [];
 
   get isEmpty(): boolean {
     return this.#waiting.length === 0;
@@ -520,7 +519,7 @@ class SealQueue<T> {
 
   /** Waits until everything up to `seal` is committed. `seal` must not be lower than in the previous call. */
   async wait(seal: number): Promise<T> {
-    const done = deferred<T>();
+    const done = Promise.withResolvers<T>();
     this.#waiting.push({ seal, done });
     return await done.promise;
   }

@@ -16,7 +16,6 @@ import { API_ERRORS } from "../api/api-errors.ts";
 import type { Calls, OpenStream } from "./calls.ts";
 import { ClientError, abortedError, toClientError, unansweredError } from "./error.ts";
 import { retryPauseMs } from "./retry.ts";
-import { type Deferred, deferred } from "../base/deferred.ts";
 
 type Stream = OpenStream<LeaseKeepAliveRequest>;
 
@@ -58,7 +57,7 @@ export class KeepAlive {
   #backoff = { attempts: 0, startedAt: 0, pauseMs: 0 };
   #answeredAt = 0;
   /** Resolved when a lease was added or removed, or when a stream was opened or has ended. */
-  #changed: Deferred<void> = deferred();
+  #changed: PromiseWithResolvers<void> = Promise.withResolvers();
   /** The latest failure since the last answer. The error for a lease that was not renewed in time includes it. */
   #lastError: ClientError | null = null;
 
@@ -97,7 +96,7 @@ export class KeepAlive {
 
   #wakeLoop(): void {
     this.#changed.resolve();
-    this.#changed = deferred();
+    this.#changed = Promise.withResolvers();
   }
 
   /** Keeps a stream open and sends the renewals that are due, as long as there are leases. */

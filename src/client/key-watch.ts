@@ -11,7 +11,6 @@ import {
   type WatchResponse,
   watchCreateRequest,
 } from "../api/gen/watch.ts";
-import { type Deferred, deferred } from "../base/deferred.ts";
 import { type Bytes, toBytes } from "./bytes.ts";
 import type { Calls, OpenStream } from "./calls.ts";
 import { type ClientError, abortedError, toClientError } from "./error.ts";
@@ -47,9 +46,9 @@ export class KeyWatch {
   readonly #calls: Calls;
   readonly #endpoint: string | undefined;
   #stream: SharedStream;
-  readonly #started: Deferred<void> = deferred();
+  readonly #started: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #removeAbortListener: () => void;
-  #wakeup: Deferred<void> | null = null;
+  #wakeup: PromiseWithResolvers<void> | null = null;
   #latest: WatchEvent | null = null;
   #error: ClientError | null = null;
 
@@ -82,7 +81,7 @@ export class KeyWatch {
       this.#latest = null;
       if (latest !== null) yield { events: [latest] };
       else if (this.#error !== null) throw this.#error;
-      else await (this.#wakeup = deferred()).promise;
+      else await (this.#wakeup = Promise.withResolvers()).promise;
     }
   }
 

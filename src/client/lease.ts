@@ -7,7 +7,6 @@
 import { API_ERRORS } from "../api/api-errors.ts";
 import type { LeaseKeepAliveResponse } from "../api/gen/lease.ts";
 import { Lease as LeaseService } from "../api/gen/methods.ts";
-import { deferred } from "../base/deferred.ts";
 import {
   type Calls,
   READ_OPTIONS,
@@ -262,7 +261,7 @@ export class Leases {
 
   /** Makes one attempt of `renew`. */
   async #renewOnNewStream(id: bigint, deadline: Deadline, options: CallOptions): Promise<Renewal> {
-    const first = deferred<LeaseKeepAliveResponse | ClientError | null>();
+    const first = Promise.withResolvers<LeaseKeepAliveResponse | ClientError | null>();
     const stream = await this.#calls.stream(
       LeaseService.leaseKeepAlive,
       { id },

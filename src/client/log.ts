@@ -15,7 +15,6 @@ import {
   type LogResponse,
 } from "../api/gen/log.ts";
 import { Log as LogService } from "../api/gen/methods.ts";
-import { type Deferred, deferred } from "../base/deferred.ts";
 import type { Calls, OpenStream } from "./calls.ts";
 import {
   ID,
@@ -187,11 +186,11 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
   readonly #calls: Calls;
   readonly #name: string;
   /** Resolved by the member's first message. Rejected if the reader ends before that. */
-  readonly #begun: Deferred<void> = deferred();
+  readonly #begun: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #queue: LogBatch[] = [];
   #stream: OpenStream<LogRequest> | null = null;
   /** Resolved when a batch is in the queue, or when the reader has ended. */
-  #nextEvent: Deferred<void> | null = null;
+  #nextEvent: PromiseWithResolvers<void> | null = null;
   #end: End | null = null;
   #removeAbortListener: () => void = () => {};
   #acknowledgedIndex = 0;
@@ -302,7 +301,7 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
           if (this.#end.error !== null) throw this.#end.error;
           return;
         } else {
-          this.#nextEvent ??= deferred();
+          this.#nextEvent ??= Promise.withResolvers();
           await this.#nextEvent.promise;
         }
       }
@@ -431,7 +430,7 @@ class Pings {
   readonly #endpoint: string;
   #stream: Promise<OpenStream<LogRequest>> | null = null;
   /** The unanswered pings, by their number. */
-  readonly #unanswered = new Map<number, Deferred<number>>();
+  readonly #unanswered = new Map<number, PromiseWithResolvers<number>>();
   #lastNumber = 0;
   /** The highest revision that an answer has reported, and the member's time in the latest answer. */
   revision = 0;
@@ -444,7 +443,7 @@ class Pings {
 
   async send(): Promise<number> {
     const number = ++this.#lastNumber;
-    const pong = deferred<number>();
+    const pong = Promise.withResolvers<number>();
     this.#unanswered.set(number, pong);
     const request: LogRequest = { kind: { kind: "ping", value: { number } } };
     if (this.#stream === null) {
@@ -484,7 +483,7 @@ function endedBy(endpoint: string): ClientError {
 
 /** Asks a member to keep entries for the reader, and resolves with whether it has agreed. Never rejects. */
 async function askToKeep(calls: Calls, endpoint: string, request: LogOpen): Promise<boolean> {
-  const ended = deferred<void>();
+  const ended = Promise.withResolvers<void>();
   let hasAgreed = false;
   try {
     const first: LogRequest = { kind: { kind: "open", value: request } };

@@ -1,6 +1,5 @@
 /** A local copy of a range, which follows the cluster (`follow.ts`). */
 import { type Key, copyBytes, toKey } from "../base/bytes.ts";
-import { type Deferred, deferred } from "../base/deferred.ts";
 import { BYTES, type Bytes, type KeyRange, RANGE, toBytes, toWireRange } from "./bytes.ts";
 import { CALL_OPTIONS } from "./calls.ts";
 import { INTEGER, check } from "./check.ts";
@@ -30,7 +29,7 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
   #stale: ClientError | null = null;
   #isOver = false;
   /** Resolved and replaced at each change. */
-  #changed: Deferred<void> = deferred();
+  #changed: PromiseWithResolvers<void> = Promise.withResolvers();
 
   private constructor(client: CoordinationClient, range: KeyRange, options: CallOptions) {
     this.#client = client;
@@ -198,6 +197,6 @@ export class Mirror implements AsyncIterable<Mirror>, AsyncDisposable {
   #publish(stale: ClientError | null): void {
     this.#stale = stale;
     this.#changed.resolve();
-    this.#changed = deferred();
+    this.#changed = Promise.withResolvers();
   }
 }

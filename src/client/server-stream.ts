@@ -1,6 +1,5 @@
 /** Reads a server stream as an async iterator, with flow control. */
 import type { MethodSpec } from "../api/method.ts";
-import { type Deferred, deferred } from "../base/deferred.ts";
 import type { Calls, MemberCallOptions, OpenStream } from "./calls.ts";
 import { type ClientError, abortedError } from "./error.ts";
 import { type CallKind, REJECTIONS_MAX } from "./retry.ts";
@@ -41,7 +40,7 @@ async function* readOnce<Request, Response>(
   const queue: Response[] = [];
   let hasYielded = false;
   // Resolved when a message arrives or the stream ends.
-  let nextEvent: Deferred<void> = deferred();
+  let nextEvent: PromiseWithResolvers<void> = Promise.withResolvers();
   // Null while the stream is open. The cast keeps TypeScript from assuming that it stays null, since only `onEnd` assigns it.
   let end = null as { readonly error: ClientError | null } | null;
   let stream: OpenStream<Request> | null = null;
@@ -79,7 +78,7 @@ async function* readOnce<Request, Response>(
         throw error;
       } else {
         await nextEvent.promise;
-        nextEvent = deferred();
+        nextEvent = Promise.withResolvers();
       }
     }
   } finally {

@@ -23,7 +23,6 @@ import {
   type WatchResponse,
   watchCreateRequest,
 } from "../api/gen/watch.ts";
-import { type Deferred, deferred } from "../base/deferred.ts";
 import { type KeyRange, RANGE, toWireRange } from "./bytes.ts";
 import type { Calls, OpenStream } from "./calls.ts";
 import {
@@ -117,7 +116,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   // The state of the watch, which outlasts its streams.
   /** Aborted by `close`, by the option `signal`, and when the client is closed. */
   readonly #closer = new AbortController();
-  readonly #started: Deferred<number> = deferred();
+  readonly #started: PromiseWithResolvers<number> = Promise.withResolvers();
   /** Resolves after `#isOver` has become true. */
   readonly #ended: Promise<void>;
   /** Whether the watch was closed or has failed with `#error`. The queue may still have batches. */
@@ -137,7 +136,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   /** Whether the queue is too full to read more from the stream. */
   #isPaused = false;
   /** What iterators await while the queue is empty. Resolved when a batch arrives, or when the watch has ended. */
-  #wakeup: Deferred<void> | null = null;
+  #wakeup: PromiseWithResolvers<void> | null = null;
 
   // The state of the current stream.
   #stream: OpenStream<WatchRequest> | null = null;
@@ -218,7 +217,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
           if (this.#error !== null) throw this.#error;
           return;
         } else {
-          this.#wakeup ??= deferred();
+          this.#wakeup ??= Promise.withResolvers();
           await this.#wakeup.promise;
         }
       }
@@ -268,7 +267,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
 
   /** Reads one stream to its end, and returns its error. Throws if opening another stream would not help. */
   async #readOneStream(): Promise<ClientError | null> {
-    const streamEnd = deferred<ClientError | null>();
+    const streamEnd = Promise.withResolvers<ClientError | null>();
     const { signal } = this.#closer;
     let stream: OpenStream<WatchRequest> | null = null;
     const cancel = (): void => stream?.cancel();
@@ -328,7 +327,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     if (!mayWorkWithNewToken || ++this.#rejectedTokens > REJECTIONS_MAX) throw error;
   }
 
-  #onMessage(message: WatchResponse, streamEnd: Deferred<ClientError | null>): void {
+  #onMessage(message: WatchResponse, streamEnd: PromiseWithResolvers<ClientError | null>): void {
     const { header } = message;
     if (header === null) return;
     if (message.canceled) {

@@ -25,7 +25,6 @@ import type { BucketReader } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
 import { checkedPayload } from "../backend/record.ts";
 import { summaryOf } from "../backend/values/summary.ts";
-import { deferred, type Deferred } from "../base/deferred.ts";
 import { QuorateError } from "../base/errors.ts";
 import type { Key } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
@@ -93,7 +92,7 @@ interface Job {
    * compaction, and compute a valid hash.
    */
   readonly hasValidHash: boolean;
-  readonly done: Deferred<void>;
+  readonly done: PromiseWithResolvers<void>;
 }
 
 /** The state of the job that is removing records. */
@@ -197,7 +196,7 @@ export class Compactor {
       waiting.main = main;
       return waiting.done.promise;
     }
-    const done = deferred<void>();
+    const done = Promise.withResolvers<void>();
     done.promise.catch(() => {});
     this.#jobs.push({ main, previousMain, hasValidHash, done });
     if (this.#jobs.length === 1) this.#working = this.#workThroughJobs();

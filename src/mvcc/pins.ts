@@ -5,7 +5,6 @@
  * A `sub` of `SUB_MAX` stands for the end of a transaction.
  */
 import { assert } from "../base/assert.ts";
-import { deferred, type Deferred } from "../base/deferred.ts";
 import { SUB_MAX } from "./key-index.ts";
 
 /** A point in the history: a reader there sees all changes up to and including (main, sub). */
@@ -55,7 +54,7 @@ export class Pins {
    */
   #newest: Pin | null = null;
   #count = 0;
-  #waiting: { readonly main: number; readonly done: Deferred<void> }[] = [];
+  #waiting: { readonly main: number; readonly done: PromiseWithResolvers<void> }[] = [];
 
   get count(): number {
     return this.#count;
@@ -98,7 +97,7 @@ export class Pins {
   /** Resolves when no pin needs a revision below `main`, or when the store closes. */
   async waitForPinsBelow(main: number): Promise<void> {
     if (!this.#hasPinBelow(main)) return;
-    const done = deferred<void>();
+    const done = Promise.withResolvers<void>();
     this.#waiting.push({ main, done });
     await done.promise;
   }

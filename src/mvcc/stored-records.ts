@@ -6,7 +6,6 @@
  * A record is in one of three places: pending (in memory, not yet written to the backend), in a value file, or in LevelDB.
  * `values.sizeOf` returns -1 unless it is in a value file.
  */
-import { deferred, type Deferred } from "../base/deferred.ts";
 import type { Backend, PackedFields, PackedKeys } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
 import { requiredPayload, toRecordKey } from "../backend/record.ts";
@@ -20,7 +19,7 @@ const KEY_BYTES = 1 + REVISION_KEY_BYTES;
 /** A call of `load` that waits to share one read of the backend with other calls. */
 interface Load {
   readonly recordKeys: readonly Uint8Array[];
-  readonly done: Deferred<Uint8Array[]>;
+  readonly done: PromiseWithResolvers<Uint8Array[]>;
 }
 
 /** The result of `loadFields`. It lacks the records that the backend could not return as fields. */
@@ -109,7 +108,7 @@ export class StoredRecords {
       writeRevisionKey(key, mains[at] as number, subs[at] as number, 1);
       recordKeys.push(key);
     }
-    const done = deferred<Uint8Array[]>();
+    const done = Promise.withResolvers<Uint8Array[]>();
     this.#loads.push({ recordKeys, done });
     if (this.#loads.length === 1) queueMicrotask(() => void this.#runLoads());
     return await done.promise;

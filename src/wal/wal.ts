@@ -10,7 +10,6 @@
  * written in turn. `format.ts` has the layout of both.
  */
 import { assert, assertDefined } from "../base/assert.ts";
-import { deferred, type Deferred } from "../base/deferred.ts";
 import { QuorateError } from "../base/errors.ts";
 import type { Entry, HardState, Index, Term } from "../raft/types.ts";
 import { BatchEncoder, type EncodedBatch } from "./encode.ts";
@@ -95,7 +94,7 @@ export class Wal {
   #gap: Gap | null;
   #failed = false;
   /** What `close` waits for. It resolves when the queue is written, or when it never will be. */
-  #idle: Deferred<void> | null = null;
+  #idle: PromiseWithResolvers<void> | null = null;
   #closing = false;
   /**
    * Set if the disk was full while the log was closing. Queued appends are then never written, even if space is freed meanwhile.
@@ -387,7 +386,7 @@ export class Wal {
     assert(!this.#closing, "a log is closed once");
     this.#closing = true;
     this.#queue.push([], null, () => {}); // the empty batch
-    const idle = deferred<void>();
+    const idle = Promise.withResolvers<void>();
     this.#idle = idle;
     this.#writeNext();
     if (!this.#failed) await idle.promise;

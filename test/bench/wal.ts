@@ -7,7 +7,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { FileLogDevice } from "../../node/storage/log-device.ts";
-import { deferred } from "../../src/base/deferred.ts";
 import { silentLogger } from "../../src/base/ports.ts";
 import type { Index, MemberId, Term } from "../../src/raft/types.ts";
 import { EntryKind, makeEntry } from "../../src/raft/types.ts";
@@ -52,7 +51,7 @@ function entry(size: number) {
 }
 
 function appendOne(wal: Wal, size: number): Promise<number> {
-  const { promise, resolve } = deferred<number>();
+  const { promise, resolve } = Promise.withResolvers<number>();
   const startedAt = performance.now();
   wal.append([entry(size)], null, () => resolve(performance.now() - startedAt));
   return promise;
@@ -70,7 +69,7 @@ async function saturated(wal: Wal, millis: number): Promise<void> {
   const { batches } = wal.counters;
   let underWay = 0;
   let turns = true;
-  const { promise, resolve } = deferred<void>();
+  const { promise, resolve } = Promise.withResolvers<void>();
   const turn = (): void => {
     if (performance.now() - startedAt > millis) turns = false;
     const count = turns ? Math.min(100, 1000 - underWay) : 0;

@@ -55,15 +55,6 @@ it("a log file can be reused without fd_advise", async () => {
   await assert.doesNotReject(dropFromCache(file.fd, 1));
 });
 
-it("a socket without a descriptor keeps Node's TCP probes", async (t) => {
-  const { keepAlive } = await import("../../src/grpc/tcp-keepalive.ts");
-  const { accepted } = await connected(t);
-  const calls: unknown[] = [];
-  Object.assign(accepted, { setKeepAlive: (isOn: boolean, ms: number) => calls.push([isOn, ms]) });
-  keepAlive(accepted);
-  assert.deepEqual(calls, [[true, 30_000]]);
-});
-
 it("a socket without a descriptor leaves its writes to Node", async (t) => {
   const { PlainSocket } = await import("../../src/grpc/plain-socket.ts");
   const { client, accepted } = await connected(t);

@@ -9,7 +9,6 @@
  * `atMs` is a time of the archiver's monotonic clock, and `unixMs` is a time of a wall clock.
  */
 import { reportsFreeze } from "../../api/freeze-alarm.ts";
-import { deferred } from "../../base/deferred.ts";
 import { timeText } from "../../base/time-text.ts";
 import type { Client, LogMark, LogReader } from "../../client/client.ts";
 import type { Time } from "../../process/time.ts";
@@ -46,7 +45,7 @@ export class MemberWatch {
   /** When the first ping was sent that has no answer yet; null if all have one. */
   #silentSinceMs: number | null = null;
   #isPinging = false;
-  readonly #answered = deferred<void>();
+  readonly #answered = Promise.withResolvers<void>();
 
   constructor(options: MemberWatchOptions) {
     this.#options = options;

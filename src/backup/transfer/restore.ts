@@ -17,7 +17,6 @@
 import { lstat, mkdir, readFile, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { deleteWorkDirs, previousDirPrefix, workDirPrefix } from "../../process/restore-dir.ts";
-import { blockBytesOf } from "../../process/block-size.ts";
 import { type Copy, type StoredCopy, reasonToKeep } from "../../base/copies.ts";
 import { ByteProgress } from "../../base/progress.ts";
 import { codeOf } from "../../base/errors.ts";
@@ -349,7 +348,8 @@ async function fetchSource(options: RestoreOptions, work: string): Promise<Sourc
 
 async function checkSpace(dataDir: string, neededBytes: number): Promise<void> {
   const stats = await statfs(dirname(dataDir));
-  const shortage = shortageOf(stats.bavail * blockBytesOf(stats), neededBytes);
+  // This also runs in the image of 0.5.0, whose Node may be as old as 24.11, which reports no `frsize`.
+  const shortage = shortageOf(stats.bavail * (stats.frsize || stats.bsize), neededBytes);
   if (shortage !== null) throw new TransferError("VolumeFull", shortage);
 }
 

@@ -4,7 +4,6 @@ import { constants } from "node:fs";
 import { type FileHandle, open, statfs, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { size } from "../../base/columns.ts";
-import { blockBytesOf } from "../../process/block-size.ts";
 import { codeOf, QuorateError } from "../../base/errors.ts";
 import { span } from "../../base/time-text.ts";
 import type { Finding } from "../doctor-report.ts";
@@ -67,7 +66,7 @@ export async function diagnoseDisk(directory: string, signal: AbortSignal): Prom
 
 async function measure(directory: string, signal: AbortSignal): Promise<DiskFigures> {
   const stats = await statfs(directory);
-  const freeBytes = stats.bavail * blockBytesOf(stats);
+  const freeBytes = stats.bavail * stats.frsize;
   if (freeBytes < TEST_FREE_BYTES_MIN) {
     const message = `--disk=${printable(directory)} has only ${size(freeBytes)} free: the test needs ${size(TEST_FREE_BYTES_MIN)}`;
     throw new QuorateError("configuration", message);

@@ -6,7 +6,6 @@ import { connect, type Socket } from "node:net";
 import { gzipSync } from "node:zlib";
 import { status } from "@grpc/grpc-js";
 import type { AnyMethod } from "../../../src/api/method.ts";
-import { deferred } from "../../../src/base/deferred.ts";
 import {
   CLIENT_PREFACE,
   DEFAULT_WINDOW_BYTES,
@@ -96,7 +95,7 @@ export class GrpcLine implements Line {
   }
 
   open(method: AnyMethod, onResponse: (response: object) => void): Exchange {
-    const { promise: ended, resolve: onEnd } = deferred<Ending>();
+    const { promise: ended, resolve: onEnd } = Promise.withResolvers<Ending>();
     const stream: Stream = {
       id: this.#nextId,
       onMessage: (bytes) => onResponse(method.decodeResponse(bytes) as object),

@@ -4,7 +4,6 @@ import { status } from "@grpc/grpc-js";
 import { MESSAGES } from "../../../src/api/gen/registry.ts";
 import type { AnyMessage, AnyMethod } from "../../../src/api/method.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
-import { deferred } from "../../../src/base/deferred.ts";
 import {
   type Ending,
   type Exchange,
@@ -43,7 +42,7 @@ export class JsonLine implements Line {
   }
 
   open(method: AnyMethod, onResponse: (response: object) => void): Exchange {
-    const { promise: ended, resolve: onEnd } = deferred<Ending>();
+    const { promise: ended, resolve: onEnd } = Promise.withResolvers<Ending>();
     const { host: localAddress, port, speeds } = this.#route;
     const target = { host: "127.0.0.1", port, localAddress, path: method.rest[0] };
     const request = post({ ...target, method: "POST", agent: this.#agent });

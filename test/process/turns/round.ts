@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { putRequest } from "../../../src/api/gen/kv.ts";
 import { KV } from "../../../src/api/gen/methods.ts";
-import { deferred } from "../../../src/base/deferred.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { findLeader } from "../../support/client.ts";
 import { commandOf, type Member } from "../../support/cluster.ts";
@@ -187,7 +186,7 @@ class Round {
   /** Frozen clients stay frozen until the others are done, so that a member cannot count on their return. */
   async #load(): Promise<void> {
     void this.#keepDisksBusy();
-    const [begun, loaded] = [deferred<void>(), deferred<void>()];
+    const [begun, loaded] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const work = this.#startClients(begun.promise, loaded.promise);
     const probes = [...work].filter(([{ plan }]) => bystands(plan)).map(([, done]) => done);
     if (!(await this.#settle(Promise.all(probes), bystands))) return;
@@ -224,7 +223,7 @@ class Round {
 
   /** Returns, for each client, a promise of the end of its jobs. */
   #startClients(begun: Promise<void>, loaded: Promise<void>): Map<Client, Promise<unknown>> {
-    const written = deferred<void>();
+    const written = Promise.withResolvers<void>();
     const stage: Stage = {
       isLoading: () => this.#isLoading,
       observer: () => this.#observer,

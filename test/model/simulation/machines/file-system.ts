@@ -61,7 +61,7 @@ function build(machine: Machine) {
     fstatSync: (descriptor: number) => statsOf(opened(descriptor).entry),
     statfsSync: () => {
       const free = Math.max(0, Math.min(machine.disk.bytesMax, 1e12) - machine.disk.bytes);
-      const blocks = { bsize: 1, blocks: 1e12, bfree: free, bavail: free };
+      const blocks = { frsize: 1, blocks: 1e12, bfree: free, bavail: free };
       return { ...blocks, files: 0, ffree: 0, type: 0 };
     },
     mkdirSync: (path: string, options: { readonly recursive?: boolean } = {}): void => {

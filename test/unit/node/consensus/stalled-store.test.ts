@@ -11,7 +11,6 @@ import {
   type TxnRequest,
 } from "../../../../src/api/gen/kv.ts";
 import { toKey } from "../../../../src/base/bytes.ts";
-import { deferred, type Deferred } from "../../../../src/base/deferred.ts";
 import type { Index } from "../../../../src/raft/types.ts";
 import { Executor } from "../../../../src/state-machine/txn.ts";
 import { Cluster, type Member, TIMEOUT_MS } from "./loop-member.ts";
@@ -38,7 +37,7 @@ const nested = (value: TxnRequest): CommandKind =>
 /** The keys k0 to k79 have the value "v", and m has another. The reads of the member at `at` wait for `disk`. */
 async function stalled(
   at: number,
-): Promise<{ cluster: Cluster; member: Member; disk: Deferred<void> }> {
+): Promise<{ cluster: Cluster; member: Member; disk: PromiseWithResolvers<void> }> {
   const cluster = await Cluster.of(3);
   const leader = await cluster.elect(0);
   for (let key = 0; key < 80; key++) {
@@ -50,7 +49,7 @@ async function stalled(
   const member = cluster.member(at);
   const { backend, buffer } = member.machine;
   await buffer.drain();
-  const disk = deferred<void>();
+  const disk = Promise.withResolvers<void>();
   const getMany = backend.getMany.bind(backend);
   backend.getSync = () => assert.fail("the event loop waits for the disk");
   backend.getMany = async (keys) => {

@@ -6,7 +6,6 @@ import { FLUSH_BYTES, FLUSH_INTERVAL_MS } from "../../../../src/backend/flush-po
 import { Bucket } from "../../../../src/backend/buckets.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { BucketTotals, toRecordKey } from "../../../../src/backend/record.ts";
-import { deferred, type Deferred } from "../../../../src/base/deferred.ts";
 
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 const text = (value: Uint8Array | undefined): string | undefined =>
@@ -14,11 +13,11 @@ const text = (value: Uint8Array | undefined): string | undefined =>
 
 /** A store in which each commit waits for a call of `letThrough`. */
 function held(): { backend: MemoryBackend; letThrough: () => Promise<void> } {
-  const gates: Deferred<void>[] = [];
+  const gates: PromiseWithResolvers<void>[] = [];
   const backend = new MemoryBackend({
     disk: async (work) => {
       if (work === "flush") return;
-      const gate = deferred<void>();
+      const gate = Promise.withResolvers<void>();
       gates.push(gate);
       await gate.promise;
     },

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { MemoryBackend } from "../../../support/memory-backend.ts";
-import { deferred } from "../../../../src/base/deferred.ts";
 import { describeContract, put, scan } from "./contract.ts";
 
 describe("MemoryBackend", () => {
@@ -23,7 +22,7 @@ describe("MemoryBackend", () => {
   });
 
   it("a flush covers what was committed when it began", async () => {
-    const disk = deferred<void>();
+    const disk = Promise.withResolvers<void>();
     const backend = new MemoryBackend({
       disk: (work) => (work === "flush" ? disk.promise : Promise.resolve()),
     });
@@ -36,7 +35,7 @@ describe("MemoryBackend", () => {
   });
 
   it("a commit that a crash interrupts never resolves", async () => {
-    const disk = deferred<void>();
+    const disk = Promise.withResolvers<void>();
     const backend = new MemoryBackend({ disk: () => disk.promise });
     let answered = false;
     void backend.commit([put("a", "1")]).then(() => (answered = true));

@@ -18,21 +18,17 @@ function probesOf(socket: Socket): unknown[] {
   });
 }
 
-for (const isOld of [false, true])
-  it(`a connection gets etcd's TCP probes from ${isOld ? "a Node that cannot set them" : "this Node"}`, async (context) => {
-    const server = createServer();
-    const client = connect(
-      await listenOn(server, { host: "127.0.0.1", port: 0 }, "asGiven"),
-      "127.0.0.1",
-    );
-    const [socket] = (await once(server, "connection")) as [Socket];
-    context.after(() => {
-      for (const end of [client, socket]) end.destroy();
-      server.close();
-    });
-    const set = socket.setKeepAlive.bind(socket);
-    if (isOld)
-      Object.assign(socket, { setKeepAlive: (isOn: boolean, ms: number) => set(isOn, ms) });
-    keepAlive(socket);
-    assert.deepEqual(probesOf(socket), [30, 15, 9]);
+it("a connection gets etcd's TCP probes", async (context) => {
+  const server = createServer();
+  const client = connect(
+    await listenOn(server, { host: "127.0.0.1", port: 0 }, "asGiven"),
+    "127.0.0.1",
+  );
+  const [socket] = (await once(server, "connection")) as [Socket];
+  context.after(() => {
+    for (const end of [client, socket]) end.destroy();
+    server.close();
   });
+  keepAlive(socket);
+  assert.deepEqual(probesOf(socket), [30, 15, 9]);
+});

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 
 import type { ValueRead } from "../../../../../src/backend/backend.ts";
-import { deferred } from "../../../../../src/base/deferred.ts";
 import type { Key } from "../../../../../src/base/bytes.ts";
 import type {
   Change,
@@ -190,6 +189,6 @@ export async function settled(turns = 12): Promise<void> {
 }
 
 export function gate(): { readonly promise: Promise<void>; open: () => void } {
-  const { promise, resolve } = deferred<void>();
+  const { promise, resolve } = Promise.withResolvers<void>();
   return { promise, open: () => resolve() };
 }

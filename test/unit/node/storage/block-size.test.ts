@@ -19,15 +19,15 @@ it("a member counts free space in blocks, and not in the size of a transfer", (c
   };
   const expected = { free: 40_960, total: 409_600 };
   assert.deepEqual(sizeWith({ bsize: 2 ** 20, frsize: 4096 }), expected);
-  assert.deepEqual(sizeWith({ bsize: 4096 }), expected);
 });
 
-it("no other code reads the size of a transfer", () => {
+// On Docker Desktop's bind mounts, `bsize` is 256 times the size of a block.
+it("only the code that runs on Node 24 reads the size of a transfer", () => {
   const readers = readTree(["src", "node", "operator"], /\.ts$/).filter(({ text }) =>
     /\bbsize\b/.test(text),
   );
   assert.deepEqual(
     readers.map(({ path }) => path),
-    ["src/process/block-size.ts"],
+    ["src/backup/transfer/restore.ts"],
   );
 });
