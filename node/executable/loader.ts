@@ -2,11 +2,13 @@
  * The first script in each thread of the standalone program, which is one executable file with the modules embedded as assets.
  * The script makes all later modules load from those assets, and never from the disk. Otherwise Node would look for an optional
  * package in every folder above the program, even in /tmp.
+ *
+ * Node's `useVfs` with `vfsArchive` could replace this script, but a command then takes 60% more processor time to start in Node
+ * 26.15, and still 20% more with a hook that resolves its imports.
  */
 import { ADDONS, START, assetOfPackage } from "./names.ts";
 
 // This script runs without a `require`.
-const fs = process.getBuiltinModule("node:fs");
 const { createRequire, isBuiltin, registerHooks } = process.getBuiltinModule("node:module");
 const { getAsset, getAssetKeys } = process.getBuiltinModule("node:sea");
 const { pathToFileURL } = process.getBuiltinModule("node:url");
@@ -20,35 +22,21 @@ if (threads.isMainThread) threads.setEnvironmentData("program", process.execPath
  * file, so no real file can be created in it.
  */
 const VIRTUAL_FOLDER_URL = `${pathToFileURL(threads.getEnvironmentData("program") as string).href}/bin/`;
-const DESCRIPTORS_PATH = "/proc/self/fd";
 const ASSETS = new Set(getAssetKeys());
 
-function linkTargetOf(path: string): string | null {
-  try {
-    return fs.readlinkSync(path);
-  } catch {
-    // The descriptor was closed after the folder was listed. That always happens to the descriptor of the listing itself.
-    return null;
-  }
-}
-
 /**
- * Writes a native addon to a file in memory, and returns that file's path. Linux loads an addon only from a file, and the disk
- * may be read-only. The program's first machine instructions have created the empty file (see node/build/executable/prologue.ts).
+ * Returns a module that loads a native addon. Linux loads an addon only from a file, and the disk may be read-only, so it goes
+ * through a virtual file system, from which Node makes a file in memory.
  */
-function unpackAddon(addon: string): string {
-  const descriptors = fs.existsSync(DESCRIPTORS_PATH) ? fs.readdirSync(DESCRIPTORS_PATH) : [];
-  const found = descriptors.find(
-    (each) => linkTargetOf(`${DESCRIPTORS_PATH}/${each}`) === `/memfd:${addon} (deleted)`,
-  );
-  if (found === undefined)
-    throw new Error(`cannot load ${addon}: mount /proc, and allow the system call memfd_create`);
-  const bytes = new Uint8Array(getAsset(addon));
-  const descriptor = Number(found);
-  // Write only what the file still lacks. Threads that get here at the same time write the same bytes to the same places.
-  for (let at = fs.fstatSync(descriptor).size; at < bytes.length;)
-    at += fs.writeSync(descriptor, bytes, at, bytes.length - at, at);
-  return `${DESCRIPTORS_PATH}/${found}`;
+function addonModule(addon: string): string {
+  return `const files = require("node:vfs").create();
+    files.writeFileSync("/${addon}", Buffer.from(require("node:sea").getRawAsset("${addon}")));
+    files.mount();
+    try {
+      process.dlopen(module, files.mountPoint + "/${addon}");
+    } finally {
+      files.unmount();
+    }`;
 }
 
 registerHooks({
@@ -64,7 +52,7 @@ registerHooks({
     if (!url.startsWith(VIRTUAL_FOLDER_URL)) return next(url, context);
     const asset = url.slice(VIRTUAL_FOLDER_URL.length);
     const source = ADDONS.some((addon) => addon === asset)
-      ? `process.dlopen(module, "${unpackAddon(asset)}");`
+      ? addonModule(asset)
       : getAsset(asset, "utf8");
     return { format: asset.endsWith(".js") ? "module" : "commonjs", source, shortCircuit: true };
   },

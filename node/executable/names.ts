@@ -1,7 +1,7 @@
 /** Names that the build of the standalone program and its loader share. */
 
 /**
- * The native addons. Each has an asset and a file in memory with this name. The names do not end in .node, because Node would
+ * The native addons. Each has an asset with this name. The names do not end in .node, because Node would
  * look for such a name on the disk.
  */
 export const ADDONS = ["classic-level.addon", "koffi.addon"] as const;

@@ -17,7 +17,7 @@ import {
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { ETCD_VERSION, QUORATE_VERSION } from "../../src/base/version.ts";
 import { ROOT } from "../support/scan.ts";
@@ -76,6 +76,15 @@ describe("npm run tarball", () => {
       "preact",
     ])
       assert.ok(`\n${licenses}`.includes(`\n${name}\n\n`), name);
+  });
+
+  it("writes the same bytes each time", async () => {
+    const again = join(folder, "again");
+    await succeed([...BUILD, `--output=${again}`], {
+      env: { TZ: "Asia/Tokyo" },
+      timeoutMs: LIFETIME_MS,
+    });
+    await succeed(["cmp", tarball, join(again, basename(tarball))]);
   });
 
   it("rejects wrong flags, and does not write over a tarball", async () => {
@@ -271,13 +280,16 @@ describe("the program in the tarball", () => {
     assert.equal((await member.finished).code, 0);
   });
 
-  it("names the setting of systemd under which Node cannot run, and only then", async () => {
+  it("fails as the manual says under systemd's MemoryDenyWriteExecute", async () => {
     const deny = `import ctypes, os, resource, sys
 assert ctypes.CDLL(None).prctl(65, 1, 0, 0, 0) == 0, "PR_SET_MDWE needs Linux 6.3"
 resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
 os.execv(sys.argv[1], sys.argv[1:])`;
     const denied = await run(["python3", "-c", deny, pathOf("etcd"), "--version"]);
-    assert.match(denied.stderr, /^Quorate .* Remove MemoryDenyWriteExecute=yes/);
+    const manual = readFileSync(join(ROOT, "docs/three-machines.md"), "utf8");
+    const [, message] =
+      /it crashes with `(.+?)`/.exec(manual) ?? assert.fail("the manual has the message");
+    assert.ok(denied.stderr.includes(message), denied.stderr);
     assert.equal((await run(bare("etcd", "--version"))).stderr, "");
   });
 

@@ -3,68 +3,71 @@
  * of its parts. The program consists of Node, the bundled scripts, and two native addons: classic-level for LevelDB, and koffi
  * for calling C functions. The image and the tarballs that replace those of etcd contain it as `etcd`, `etcdctl`, and `etcdutl`.
  */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { NO_WARNINGS, V8_FLAGS } from "../../runtime/node-flags.ts";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
 import { type Addon, LOADER } from "../../executable/names.ts";
+import { NO_WARNINGS, V8_FLAGS } from "../../runtime/node-flags.ts";
 import { bundleScripts } from "./assets.ts";
-import { buildExecutable } from "./executable.ts";
-import { type Locked, readLockedPackageFiles } from "./locked-package.ts";
-import { ARM64, X64 } from "./prologue.ts";
+import { type Locked, unpackLocked } from "./locked-package.ts";
 
 const LEVELDB_PACKAGE = "node_modules/classic-level";
-/** The supported architectures, by their names in `process.arch`. */
-const TARGETS = new Map([
-  ["x64", { cpu: X64, levelDbAddon: "classic-level.node" }],
-  ["arm64", { cpu: ARM64, levelDbAddon: "classic-level.armv8.node" }],
+/** LevelDB's addon for each supported architecture, by its name in `process.arch`. */
+const LEVELDB_ADDONS = new Map([
+  ["x64", "classic-level.node"],
+  ["arm64", "classic-level.armv8.node"],
 ]);
 
 const [folder, architecture = process.arch] = process.argv.slice(2);
-const target = TARGETS.get(architecture);
-if (folder === undefined || target === undefined)
-  throw new Error(`the arguments are a folder and one of ${[...TARGETS.keys()].join(", ")}`);
+const levelDbAddon = LEVELDB_ADDONS.get(architecture);
+if (folder === undefined || levelDbAddon === undefined)
+  throw new Error(`the arguments are a folder and one of ${[...LEVELDB_ADDONS.keys()].join(", ")}`);
+if (process.platform !== "linux" || !LEVELDB_ADDONS.has(process.arch))
+  throw new Error("the standalone program can be built only on Linux, on x64 or arm64");
 
-// These packages are specific to the architecture. They come from npm, in the versions that node.json and package-lock.json name.
-const lock = JSON.parse(readFileSync("package-lock.json", "utf8")) as {
-  packages: Record<string, Locked>;
-};
-const pinned = JSON.parse(readFileSync("node/build/executable/node.json", "utf8")) as {
+const read = (...path: string[]): string => readFileSync(join(...path), "utf8");
+const lock = JSON.parse(read("package-lock.json")) as { packages: Record<string, Locked> };
+const { version, integrity } = JSON.parse(read("node/build/executable/node.json")) as {
   version: string;
   integrity: Record<string, string>;
 };
-const node = readLockedPackageFiles(
-  `node-linux-${architecture}`,
-  { ...pinned, integrity: pinned.integrity[architecture] ?? "" },
-  {
-    program: "bin/node",
-    license: "LICENSE",
-  },
+using work = mkdtempDisposableSync(join(tmpdir(), "quorate-"));
+const unpackNode = (cpu: string): string =>
+  unpackLocked(`node-linux-${cpu}`, { version, integrity: integrity[cpu] ?? "" }, work.path);
+const node = unpackNode(architecture);
+// Node reads only the format that the same version writes, so this machine's own Node cannot be the builder.
+const builder = architecture === process.arch ? node : unpackNode(process.arch);
+const koffiName = `@koromix/koffi-linux-${architecture}`;
+const koffi = unpackLocked(
+  koffiName,
+  lock.packages[`node_modules/${koffiName}`] as Locked,
+  work.path,
 );
-const koffi = readLockedPackageFiles(
-  `@koromix/koffi-linux-${architecture}`,
-  lock.packages[`node_modules/@koromix/koffi-linux-${architecture}`] as Locked,
-  {
-    addon: `linux_${architecture}/koffi.node`,
-  },
-);
-const addons: Record<Addon, Buffer> = {
-  "classic-level.addon": readFileSync(
-    `${LEVELDB_PACKAGE}/prebuilds/linux-${architecture}/${target.levelDbAddon}`,
-  ),
-  "koffi.addon": koffi.addon,
-};
+
 const scripts = await bundleScripts();
-const program = buildExecutable(node.program, target.cpu, {
-  main: scripts.assets.get(LOADER) ?? "",
-  assets: new Map<string, string | Buffer>([...scripts.assets, ...Object.entries(addons)]),
-  nodeFlags: [...V8_FLAGS, NO_WARNINGS],
-});
+for (const [name, text] of scripts.assets) writeFileSync(join(work.path, name), text);
+const addons: Record<Addon, string> = {
+  "classic-level.addon": resolve(LEVELDB_PACKAGE, `prebuilds/linux-${architecture}`, levelDbAddon),
+  "koffi.addon": join(koffi, `linux_${architecture}/koffi.node`),
+};
+const config = {
+  executable: join(node, "bin/node"),
+  output: resolve(folder, "quorate"),
+  // The program contains this path, so it is relative. Each build then has the same bytes.
+  main: LOADER,
+  assets: { ...Object.fromEntries(scripts.assets.keys().map((name) => [name, name])), ...addons },
+  execArgv: [...V8_FLAGS, NO_WARNINGS, "--experimental-vfs"],
+  disableExperimentalSEAWarning: true,
+};
+writeFileSync(join(work.path, "sea.json"), JSON.stringify(config));
+mkdirSync(folder, { recursive: true });
+execFileSync(join(builder, "bin/node"), ["--build-sea=sea.json"], { cwd: work.path });
+
 const licenses = [
-  `Node.js\n\n${node.license.toString()}`,
-  `LevelDB\n\n${readFileSync(`${LEVELDB_PACKAGE}/deps/leveldb/leveldb-1.20/LICENSE`, "utf8")}`,
-  `Snappy\n\n${readFileSync(`${LEVELDB_PACKAGE}/deps/snappy/snappy/COPYING`, "utf8")}`,
+  `Node.js\n\n${read(node, "LICENSE")}`,
+  `LevelDB\n\n${read(LEVELDB_PACKAGE, "deps/leveldb/leveldb-1.20/LICENSE")}`,
+  `Snappy\n\n${read(LEVELDB_PACKAGE, "deps/snappy/snappy/COPYING")}`,
   scripts.licenses,
 ];
-mkdirSync(folder, { recursive: true });
-writeFileSync(join(folder, "quorate"), program, { mode: 0o755 });
 writeFileSync(join(folder, "LICENSES.txt"), licenses.join("\n\n"));
