@@ -217,12 +217,12 @@ describe("the commands of the manual", () => {
   });
 
   it("run on the oldest Node that the README allows", async () => {
-    const [, major] = /Node (\d+) or newer/.exec(read("README.md")) ?? [];
+    const [, version] = /Node ([\d.]+) or newer/.exec(read("README.md")) ?? [];
     const shell = await open();
     await typeInto(shell, "node --version");
     const { shown } = shell;
     await shell.close();
-    assert.ok(shown.includes(`v${major}.`), shown);
+    assert.ok(shown.includes(`v${version}.`), shown);
   });
 
   for (const page of pagesToType()) it(`work as ${page} says`, () => tryPage(page));

@@ -92,7 +92,7 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
   { paths: ["Dockerfile", ".dockerignore"], adds: ["packaging/image.test.ts"] },
   { paths: ["README.md", "docs"], adds: ["packaging/manual.test.ts"] },
   {
-    paths: ["package.json", "package-lock.json", "node/bin", "node/build"],
+    paths: ["package.json", "package-lock.json", "node/bin", "node/build", "node/executable"],
     adds: ["fresh-clone", "launcher", "package", "restore-job", "tarball"].map(
       (name) => `packaging/${name}.test.ts`,
     ),
