@@ -25,17 +25,14 @@ COPY node/bin node/bin
 # The build contains what the programs use of Kubernetes' client, whose package has 60 MB.
 RUN --mount=type=secret,id=npmrc --mount=type=secret,id=ca npm pkg delete dependencies.@kubernetes/client-node \
   && NPM_CONFIG_USERCONFIG=/run/secrets/npmrc npm ci --omit=dev --omit=optional --ignore-scripts && rm package-lock.json .npmrc
-# Of the optional packages, a member needs koffi and its binary, to read without waiting for the disk.
-COPY --from=build /opt/quorate/node_modules/koffi node_modules/koffi
-COPY --from=build /opt/quorate/node_modules/@koromix node_modules/@koromix
 # What nothing reads at run time: types, maps, the builds for bundlers, sources in C++, other platforms' and libcs' binaries.
 # Licenses stay, also those of the libraries in the binaries. Some packages have theirs only in the README.
 RUN find node_modules -type f \( -name '*.ts' -o -name '*.cts' -o -name '*.mts' -o -name '*.map' -o -name '*.md' \
-    -o -path '*/classic-level/deps/*' -o -path '*/koffi/vendor/*' \) \
+    -o -path '*/classic-level/deps/*' \) \
     ! -iname '*licen[cs]e*' ! -iname 'copying*' ! -iname '*notice*' ! -iname readme.md -delete \
   && find node_modules -depth -type d \( -name dist-types -o -name dist-es -o -name dist-browser \
     -o -path '*/dist/browser' -o -path '*/dist/react-native' \) -exec rm -r {} + \
-  && rm -rf node_modules/@types node_modules/koffi/lib node_modules/@koromix/*/musl_* \
+  && rm -rf node_modules/@types \
   && find node_modules -type f -path '*/prebuilds/*' \
     ! -path "*/classic-level/prebuilds/linux-$(node -p process.arch)/*[0-9l].node" -delete \
   && find node_modules -type f -name '*.musl.node' -delete && find node_modules -type d -empty -delete

@@ -64,7 +64,7 @@ function createLogDirectories(outputs: readonly string[]): void {
 }
 
 async function run(config: Config, logger: MemberLogger): Promise<void> {
-  ensurePromptExit({ usesKoffi: true });
+  ensurePromptExit();
   let running: Running | null = null;
   let stopping = false;
   const onFatal = (error: unknown): never => {

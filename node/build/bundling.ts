@@ -14,9 +14,9 @@ export const MEMBER_SCRIPTS: Readonly<Record<string, string>> = {
 };
 
 /** The dependencies in package.json. */
-export const MANIFEST = JSON.parse(readFileSync("package.json", "utf8")) as Readonly<
-  Record<"dependencies" | "optionalDependencies", Readonly<Record<string, string>>>
->;
+export const MANIFEST = JSON.parse(readFileSync("package.json", "utf8")) as {
+  readonly dependencies: Readonly<Record<string, string>>;
+};
 
 /** The options with which esbuild bundles the sources into ES modules for Node. */
 export const ESBUILD_OPTIONS = {

@@ -1,16 +1,14 @@
 /**
  * Makes sure that the process ends promptly. `process.exit` and an uncaught error both wait for the threads of V8 and libuv, and
- * that wait can last forever. So can the exit handler of the package koffi.
+ * that wait can last forever.
  */
-import { existsSync, fsyncSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { isSea } from "node:sea";
 import { inspect } from "node:util";
 import { postponeCollections } from "./collect-garbage.ts";
 
-const STDERR_FD = 2;
-
 /** Installs the listeners that make an exit prompt. Each program calls this once, before it may exit. */
-export function ensurePromptExit({ usesKoffi = false }: { usesKoffi?: boolean } = {}): void {
+export function ensurePromptExit(): void {
   // Node prints an uncaught error only after the listeners of "exit" have returned. `abandonThreads` may never return, so it
   // prints the error itself.
   let unprintedError = "";
@@ -19,27 +17,12 @@ export function ensurePromptExit({ usesKoffi = false }: { usesKoffi?: boolean } 
   });
   process.on("exit", (code) => {
     const hasDnsLookup = process.getActiveResourcesInfo().includes("GetAddrInfoReqWrap");
-    if (hasDnsLookup || (usesKoffi && wouldKoffiHang())) abandonThreads(code, unprintedError);
+    if (hasDnsLookup) abandonThreads(code, unprintedError);
     // An exit can deadlock: a compiler thread that finds the heap at its limit waits until the main thread collects garbage,
     // while the main thread waits for the compiler thread to end (https://github.com/nodejs/node/issues/54918). So raise that
     // limit.
     postponeCollections();
   });
-}
-
-/**
- * At an exit, koffi syncs standard error. If that fails, koffi deadlocks while it reports the failure to the same stream
- * (`FlushFile` in its base.cc). A member whose log is a file on its failed disk would then never end.
- */
-function wouldKoffiHang(): boolean {
-  try {
-    fsyncSync(STDERR_FD);
-    return false;
-  } catch (error) {
-    // Pipes, sockets, and terminals cannot be synced, which koffi accepts.
-    const { code } = error as NodeJS.ErrnoException;
-    return code !== "EINVAL" && (code !== "ENOTSUP" || process.platform !== "darwin");
-  }
 }
 
 /**

@@ -1,13 +1,12 @@
 /**
  * Reads from the page cache without waiting for the disk, and tells Linux what to keep there. Node has no functions for that, so
- * this file calls the C library through koffi, an optional package. With it, the log and the value files can be read on the main
- * thread whenever that does not block.
+ * this file calls the C library. The log and the value files can then be read on the main thread whenever that does not block.
  */
 import { constants as fileFlags, readFileSync } from "node:fs";
 import { constants } from "node:os";
-import { type CFunction, type Koffi, loadKoffi } from "../base/koffi.ts";
+import { type Libc, openLibc } from "./libc.ts";
 
-/** "unknown" if the system cannot tell what is cached: without Linux or koffi, and on file systems such as overlayfs. */
+/** "unknown" if the system cannot tell what is cached: without Linux, and on file systems such as overlayfs. */
 export type CachedRead = "read" | "missed" | "unknown";
 
 const RWF_NOWAIT = 8;
@@ -24,20 +23,21 @@ const UNSUPPORTED_ERRNOS = [
 /** A `struct iovec` of a 64-bit system: address and length. */
 const ioVector = new BigUint64Array(new ArrayBuffer(16));
 
-interface Library {
-  readonly koffi: Koffi;
-  readonly preadv2: CFunction;
-  readonly fcntl: CFunction;
-  readonly fadvise: CFunction;
-  readonly mmap: CFunction;
-  /** Null if a seccomp filter might kill the process for this call. */
-  readonly mincore: CFunction | null;
-  readonly munmap: CFunction;
-  readonly pageBytes: number;
-}
+const FUNCTIONS = {
+  preadv2: { arguments: ["i32", "pointer", "i32", "i64", "i32"], return: "i64" },
+  fcntl: { arguments: ["i32", "i32", "i32"], return: "i32" },
+  posix_fadvise: { arguments: ["i32", "i64", "i64", "i32"], return: "i32" },
+  mmap: { arguments: ["i64", "u64", "i32", "i32", "i32", "i64"], return: "i64" },
+  mincore: { arguments: ["i64", "u64", "pointer"], return: "i32" },
+  munmap: { arguments: ["i64", "u64"], return: "i32" },
+  getpagesize: { arguments: [], return: "i32" },
+} as const;
 
 /** Undefined until `loadLibrary` has run, and null if the functions are not available. */
-let library: Library | null | undefined;
+let library: Libc<typeof FUNCTIONS> | null | undefined;
+/** Passing an address costs less than passing the array. */
+let ioVectorAddress = 0n;
+let isFiltered: boolean | undefined;
 
 /**
  * Fills `into` with the file's bytes from `position` on, if all of them are cached. After a miss, the content of `into` is
@@ -47,11 +47,15 @@ let library: Library | null | undefined;
 export function readCached(fd: number, into: Uint8Array, position: number): CachedRead {
   loadLibrary();
   if (!library) return "unknown";
-  ioVector[0] = library.koffi.address(into);
+  ioVector[0] = library.addressOf(into);
   ioVector[1] = BigInt(into.length);
-  const count = library.preadv2(fd, ioVector, 1, position, RWF_NOWAIT);
+  const count = Number(
+    library.functions.preadv2(fd, ioVectorAddress, 1, BigInt(position), RWF_NOWAIT),
+  );
   if (count === into.length) return "read";
-  return count < 0 && UNSUPPORTED_ERRNOS.includes(library.koffi.errno()) ? "unknown" : "missed";
+  return count < 0 && UNSUPPORTED_ERRNOS.includes(library.errno[0] as number)
+    ? "unknown"
+    : "missed";
 }
 
 /**
@@ -63,26 +67,27 @@ export function readCached(fd: number, into: Uint8Array, position: number): Cach
  */
 export function prepareCachedReads(fd: number): void {
   loadLibrary();
-  library?.fcntl(fd, F_SETFL, fileFlags.O_NOATIME);
+  library?.functions.fcntl(fd, F_SETFL, fileFlags.O_NOATIME);
   advise(fd, "random");
 }
 
 /** Tells Linux how a part of the file will be used. That changes nothing in the file. A `length` of 0 reaches to its end. */
 export function advise(fd: number, advice: keyof typeof POSIX_FADV, from = 0, length = 0): void {
   loadLibrary();
-  library?.fadvise(fd, from, length, POSIX_FADV[advice]);
+  library?.functions.posix_fadvise(fd, BigInt(from), BigInt(length), POSIX_FADV[advice]);
 }
 
 /** The parts [from, end) of the first `size` bytes that are not in the page cache, in order. None if the system cannot tell. */
 export function uncachedParts(fd: number, size: number): { from: number; end: number }[] {
   loadLibrary();
-  if (!library?.mincore) return [];
-  const { mmap, mincore, munmap, pageBytes } = library;
-  const address = mmap(0, size, PROT_READ, MAP_SHARED, fd, 0);
-  if (address === -1) return [];
+  if (!library || (isFiltered ??= isFilteredService())) return [];
+  const { mmap, mincore, munmap, getpagesize } = library.functions;
+  const pageBytes = getpagesize();
+  const address = mmap(0n, BigInt(size), PROT_READ, MAP_SHARED, fd, 0n);
+  if (address === -1n) return [];
   const pages = new Uint8Array(Math.ceil(size / pageBytes));
-  const isKnown = mincore(address, size, pages) === 0;
-  munmap(address, size);
+  const isKnown = mincore(address, BigInt(size), pages) === 0;
+  munmap(address, BigInt(size));
   const parts: { from: number; end: number }[] = [];
   for (let page = 0; isKnown && page < pages.length; page++) {
     // `mincore` sets the lowest bit for each page that is cached.
@@ -113,19 +118,9 @@ function loadLibrary(): void {
   library = null;
   if (process.platform !== "linux" || !process.arch.endsWith("64")) return;
   try {
-    const koffi = loadKoffi();
-    const libc = koffi.load(null);
-    library = {
-      koffi,
-      preadv2: libc.func("long preadv2(int, const void *, int, int64_t, int)"),
-      fcntl: libc.func("int fcntl(int, int, int)"),
-      fadvise: libc.func("int posix_fadvise(int, int64_t, int64_t, int)"),
-      mmap: libc.func("intptr_t mmap(intptr_t, size_t, int, int, int, int64_t)"),
-      mincore: isFilteredService() ? null : libc.func("int mincore(intptr_t, size_t, void *)"),
-      munmap: libc.func("int munmap(intptr_t, size_t)"),
-      pageBytes: libc.func("int getpagesize()")(),
-    };
+    library = openLibc(FUNCTIONS);
+    ioVectorAddress = library.addressOf(ioVector);
   } catch {
-    // koffi is optional, and not every C library has preadv2.
+    // Not every C library has preadv2.
   }
 }

@@ -54,7 +54,6 @@ const LICENSES = [
   "bignumber.js/LICEN?E.md",
   "classic-level/deps/leveldb/leveldb-1.20/LICENSE",
   "classic-level/deps/snappy/snappy/COPYING",
-  "koffi/vendor/node-addon-api/LICENSE.md",
 ];
 
 it("the image has a member that serves without root, the operator, and the plugin, but no package manager", async (context) => {

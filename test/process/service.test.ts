@@ -1,6 +1,6 @@
 /** A member under a service manager: the message that it is ready, and signals. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it, type TestContext } from "node:test";
@@ -14,10 +14,6 @@ import { Running, until } from "../support/tools.ts";
 
 const LIFETIME_MS = 120_000;
 const LAUNCHER = fileURLToPath(new URL("../../node/bin/quorate.js", import.meta.url));
-const OLD_NODE = `--import=data:text/javascript,Object.defineProperty(process.versions, "node", { value: "20.0.0" });`;
-const WITHOUT_KOFFI = `--import=data:text/javascript,${encodeURIComponent(`
-  import { registerHooks } from "node:module";
-  registerHooks({ resolve: (name, context, next) => next(name === "koffi" ? "./missing" : name, context) });`)}`;
 /** Stands for a systemd that is busy, as during a boot. Its queue is full, and it reads only after SIGUSR1. */
 const BUSY_MANAGER = `
 import signal, socket, sys
@@ -33,11 +29,6 @@ except BlockingIOError:
 signal.sigwait([signal.SIGUSR1])
 while True:
     print(s.recv(4096).decode())`;
-/** Stands for systemd-notify, which not every machine has. */
-const STAND_IN = `#!/usr/bin/env python3
-import os, socket, sys
-assert "--ready" in sys.argv
-socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM).sendto(b"READY=1", os.environ["NOTIFY_SOCKET"])`;
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-service-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
@@ -100,8 +91,8 @@ describe("a member that runs as a service", () => {
     assert.doesNotMatch(stderr, /debugger|inspector/i);
   });
 
-  it("is the main process also if the installed Node is too old, and reaches an abstract socket", async (context) => {
-    const command = [process.execPath, OLD_NODE, LAUNCHER];
+  it("is the main process also behind the launcher, and reaches an abstract socket", async (context) => {
+    const command = [process.execPath, LAUNCHER];
     const { member, messages } = await startService(context, command, `@${folder}`);
     assert.equal(messages, `listening\n${member.child.pid} READY=1\n`);
     await until("the log arrives", 30_000, () => member.stderr.includes("ready to serve"));
@@ -119,14 +110,5 @@ describe("a member that runs as a service", () => {
     assert.equal(warn.mock.callCount(), 0);
     manager.child.kill("SIGUSR1");
     await until("the message arrives", 30_000, () => manager.stdout.includes("READY=1"));
-  });
-
-  it("starts without the package that calls the C library, and says what the unit needs", async (context) => {
-    const tool = join(folder, "systemd-notify");
-    writeFileSync(tool, STAND_IN, { mode: 0o755 });
-    const variables = [`NODE_OPTIONS=${WITHOUT_KOFFI}`, `PATH=${folder}:${process.env["PATH"]}`];
-    const command = [...variables, process.execPath, OLD_NODE, LAUNCHER];
-    const { member } = await startService(context, command, join(folder, "fallback"));
-    await until("the member warns", 30_000, () => member.stderr.includes("NotifyAccess=all"));
   });
 });

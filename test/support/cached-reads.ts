@@ -1,6 +1,6 @@
 /** Changes what the kernel answers to reads from the page cache. It must be imported before a store is opened. */
 import { constants } from "node:os";
-import { loadKoffi } from "../../src/base/koffi.ts";
+import { openLibc } from "../../src/process/libc.ts";
 
 /** EAGAIN if the bytes are not cached, and EOPNOTSUPP on a file system that cannot tell. Null leaves the read alone. */
 type Failure = (fd: number, from: number, length: number) => "EAGAIN" | "EOPNOTSUPP" | null;
@@ -13,20 +13,18 @@ export function failCachedReads(next: Failure): Disposable {
   return { [Symbol.dispose]: () => void (failure = before) };
 }
 
-const koffi = loadKoffi();
-const libc = koffi.load(null);
-const setErrno: (errno: number) => void = koffi.errno.bind(koffi);
+const { errno } = openLibc({});
+const ffi = process.getBuiltinModule("node:ffi");
+const { dlopen } = ffi;
 
-koffi.load = () => ({
-  func(declaration) {
-    const call = libc.func(declaration);
-    if (!declaration.includes("preadv2")) return call;
-    return (...values) => {
-      const [fd, vector, , from] = values as [number, BigUint64Array, number, number];
-      const code = failure(fd, from, Number(vector[1]));
-      if (code === null) return call(...values);
-      setErrno(constants.errno[code]);
-      return -1;
-    };
-  },
-});
+ffi.dlopen = (path, definitions) => {
+  const { lib, functions } = dlopen(path, definitions);
+  const preadv2 = (...values) => {
+    const [fd, vector, , from] = values;
+    const code = failure(fd, Number(from), Number(ffi.getUint64(vector, 8)));
+    if (code === null) return functions.preadv2(...values);
+    errno[0] = constants.errno[code];
+    return -1n;
+  };
+  return { lib, functions: { ...functions, preadv2 } };
+};

@@ -12,7 +12,7 @@ const NAMES = [
   "_rejectUnauthorized",
   "_sharedCreds",
   "execve",
-  "fd_advise",
+  "ffi.dlopen",
   "getSession",
   "globalThis.gc",
   "latin1Slice",

@@ -49,10 +49,12 @@ it("a process goes on if V8 does not expose its garbage collector", async () => 
   assert.doesNotThrow(collector.postponeCollections);
 });
 
-it("a log file can be reused without fd_advise", async () => {
+it("a log file can be reused without node:ffi", async () => {
   const { dropFromCache } = await import("../../node/storage/page-cache.ts");
+  const { readCached } = await import("../../src/process/read-cached.ts");
   await using file = await open(import.meta.filename);
   await assert.doesNotReject(dropFromCache(file.fd, 1));
+  assert.equal(readCached(file.fd, Buffer.alloc(1), 0), "unknown");
 });
 
 it("a socket without a descriptor leaves its writes to Node", async (t) => {

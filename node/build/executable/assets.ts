@@ -17,14 +17,13 @@ import("./quorate.js").then(() => process.off("beforeExit", unfinished));
 `;
 
 const require = createRequire(import.meta.url);
-const PACKAGES = Object.keys({ ...MANIFEST.dependencies, ...MANIFEST.optionalDependencies });
+const PACKAGES = Object.keys(MANIFEST.dependencies);
 const addon = (path: Addon): { path: string; external: true } => ({ path, external: true });
 
 /** Replaces the modules that load an addon or a thread's script from a file, since the standalone program is only one file. */
 const WITHOUT_FILES: Plugin = {
   name: "without-files",
   setup(bundler) {
-    bundler.onResolve({ filter: /^@koromix\/koffi-/ }, () => addon("koffi.addon"));
     bundler.onResolve({ filter: /^\.\/binding$/ }, ({ importer }) =>
       importer.includes("/classic-level/") ? addon("classic-level.addon") : null,
     );

@@ -39,7 +39,6 @@ const ENCODER = [
 const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/base/": [],
   "src/base/checksum.ts": ["node:zlib"],
-  "src/base/koffi.ts": ["node:module"],
   "src/base/secrets.ts": ["node:crypto"],
   "src/base/text.ts": ["@exodus/bytes/encoding-lite.js"],
   "src/base/user-file.ts": ["node:fs", "node:fs/promises"],

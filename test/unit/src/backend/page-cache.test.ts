@@ -89,15 +89,14 @@ const SCANS: Readonly<Record<string, (backend: Backend) => Promise<void>>> = {
 const FILTERED_SCAN = `
 import { openSync } from "node:fs";
 import { FileScan } from "${new URL("../../../../src/backend/values/file-scan.ts", import.meta.url).href}";
-import { loadKoffi } from "${new URL("../../../../src/base/koffi.ts", import.meta.url).href}";
+import { openLibc } from "${new URL("../../../../src/process/libc.ts", import.meta.url).href}";
 const [LOAD, IF_EQUAL_ELSE_SKIP, RETURN, KILL, ALLOW] = [0x20, 0x0100_0015, 6, 0x8000_0000, 0x7fff_0000];
 const [SET_NO_NEW_PRIVS, SET_SECCOMP, MODE_FILTER, MINCORE] = [38, 22, 2, { x64: 27, arm64: 232 }[process.arch]];
 const filter = new Uint32Array(new ArrayBuffer(32));
 filter.set([LOAD, 0, IF_EQUAL_ELSE_SKIP, MINCORE, RETURN, KILL, RETURN, ALLOW]);
-const koffi = loadKoffi();
-const prctl = koffi.load(null).func("int prctl(int, long, void *, long, long)");
-prctl(SET_NO_NEW_PRIVS, 1, null, 0, 0);
-const result = prctl(SET_SECCOMP, MODE_FILTER, BigUint64Array.of(4n, koffi.address(filter)), 0, 0);
+const { functions: { prctl }, addressOf } = openLibc({ prctl: { arguments: ["i32", "i64", "pointer", "i64", "i64"], return: "i32" } });
+prctl(SET_NO_NEW_PRIVS, 1n, null, 0n, 0n);
+const result = prctl(SET_SECCOMP, BigInt(MODE_FILTER), BigUint64Array.of(4n, addressOf(filter)), 0n, 0n);
 new FileScan({ fd: openSync(process.execPath) }, 4096)[Symbol.dispose]();
 console.log(result);`;
 

@@ -3,13 +3,15 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { it } from "node:test";
-import { loadKoffi } from "../../../../src/base/koffi.ts";
 import { listenOn } from "../../../../src/grpc/accept.ts";
 import { keepAlive } from "../../../../src/grpc/tcp-keepalive.ts";
+import { openLibc } from "../../../../src/process/libc.ts";
 
 /** TCP_KEEPIDLE, TCP_KEEPINTVL, and TCP_KEEPCNT, as the kernel has them. */
 function probesOf(socket: Socket): unknown[] {
-  const get = loadKoffi().load(null).func("int getsockopt(int, int, int, void *, void *)");
+  const { getsockopt: get } = openLibc({
+    getsockopt: { arguments: ["i32", "i32", "i32", "pointer", "pointer"], return: "i32" },
+  }).functions;
   const { fd } = Reflect.get(socket, "_handle") as { fd: number };
   return [4, 5, 6].map((option) => {
     const value = Int32Array.of(0);
