@@ -24,7 +24,7 @@ COPY package.json package-lock.json .npmrc ./
 COPY node/bin node/bin
 # The build contains what the programs use of Kubernetes' client, whose package has 60 MB.
 RUN --mount=type=secret,id=npmrc --mount=type=secret,id=ca npm pkg delete dependencies.@kubernetes/client-node \
-  && NPM_CONFIG_USERCONFIG=/run/secrets/npmrc npm ci --omit=dev --omit=optional --ignore-scripts && rm package-lock.json .npmrc
+  && NPM_CONFIG_USERCONFIG=/run/secrets/npmrc npm ci --omit=dev --ignore-scripts && rm package-lock.json .npmrc
 # What nothing reads at run time: types, maps, the builds for bundlers, sources in C++, other platforms' and libcs' binaries.
 # Licenses stay, also those of the libraries in the binaries. Some packages have theirs only in the README.
 RUN find node_modules -type f \( -name '*.ts' -o -name '*.cts' -o -name '*.mts' -o -name '*.map' -o -name '*.md' \
@@ -35,7 +35,7 @@ RUN find node_modules -type f \( -name '*.ts' -o -name '*.cts' -o -name '*.mts' 
   && rm -rf node_modules/@types \
   && find node_modules -type f -path '*/prebuilds/*' \
     ! -path "*/classic-level/prebuilds/linux-$(node -p process.arch)/*[0-9l].node" -delete \
-  && find node_modules -type f -name '*.musl.node' -delete && find node_modules -type d -empty -delete
+  && find node_modules -type f -name '*musl.node' -delete && find node_modules -type d -empty -delete
 COPY LICENSE ./
 RUN chmod 755 node/bin/*.js
 COPY --from=build /opt/quorate/dist dist

@@ -4,7 +4,7 @@
  * The native addons. Each has an asset with this name. The names do not end in .node, because Node would
  * look for such a name on the disk.
  */
-export const ADDONS = ["classic-level.addon"] as const;
+export const ADDONS = ["classic-level.addon", "crc32.addon"] as const;
 export type Addon = (typeof ADDONS)[number];
 
 /** The asset that every thread runs first. */

@@ -1,8 +1,8 @@
 /**
- * The same CRC-32 as zlib's, for two cases that zlib does not serve: input so short that the call into C++ costs more than the
+ * The same CRC-32 as zlib's, for two cases that the libraries do not serve: input so short that a native call costs more than the
  * work, and combining the CRCs of two parts.
  *
- * Combining lets a caller derive the CRC of many records from their stored CRCs, and check all of them with one call into zlib.
+ * Combining lets a caller derive the CRC of many records from their stored CRCs, and check all of them with one native call.
  */
 import { buildShiftTables, shift, shiftOnce, FOUR_BYTES } from "../base/crc-shift.ts";
 

@@ -8,7 +8,7 @@
 const POWERS = 24;
 const SHIFT_BYTES_MAX = 2 ** POWERS - 1;
 /** The number of entries in the table for one power of two: 256 for each of the four bytes of a CRC. */
-export const ENTRIES_PER_TABLE: number = 4 * 256;
+const ENTRIES_PER_TABLE = 4 * 256;
 /** The offset of the table for a shift by four bytes. */
 export const FOUR_BYTES: number = 2 * ENTRIES_PER_TABLE;
 

@@ -67,7 +67,14 @@ describe("npm run tarball", () => {
       ],
     );
     const licenses = readFileSync(join(folder, "LICENSES.txt"), "utf8");
-    for (const name of ["Node.js", "LevelDB", "@grpc/grpc-js", "@aws-sdk/client-s3", "preact"])
+    for (const name of [
+      "Node.js",
+      "LevelDB",
+      "@node-rs/crc32",
+      "@grpc/grpc-js",
+      "@aws-sdk/client-s3",
+      "preact",
+    ])
       assert.ok(`\n${licenses}`.includes(`\n${name}\n\n`), name);
   });
 

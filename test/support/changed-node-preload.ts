@@ -20,7 +20,6 @@ const NAMES = [
   "O_DIRECT",
   "socket._writev",
   "verifyError",
-  "WebAssembly.Module",
 ];
 const ANY_NAME = new RegExp(`\\b(?:${NAMES.join("|").replaceAll(".", "\\.")})\\b`, "g");
 

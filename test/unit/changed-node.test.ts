@@ -2,13 +2,11 @@
 // @always
 /** The fallbacks that the members of test/process/changed-node.test.ts do not reach, or whose results they cannot check. */
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { open } from "node:fs/promises";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { it, type TestContext } from "node:test";
 import * as tls from "node:tls";
-import * as zlib from "node:zlib";
 
 await import("../support/changed-node-preload.ts");
 
@@ -28,12 +26,6 @@ async function connected(t: TestContext): Promise<{ client: Socket; accepted: So
 it("keys are the same without latin1Slice", async () => {
   const { keyIn } = await import("../../src/base/bytes.ts");
   assert.equal(keyIn(Uint8Array.of(1, 2, 0x80, 0xff, 3).subarray(1), 1, 3), "\x80\xff");
-});
-
-it("checksums are the same without WebAssembly", async () => {
-  const { crc32 } = await import("../../src/base/checksum.ts");
-  const bytes = randomBytes(1_000_000);
-  assert.equal(crc32(bytes), zlib.crc32(bytes));
 });
 
 it("a buffer that cannot be transferred is left to the garbage collector", async () => {

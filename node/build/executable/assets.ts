@@ -24,6 +24,7 @@ const addon = (path: Addon): { path: string; external: true } => ({ path, extern
 const WITHOUT_FILES: Plugin = {
   name: "without-files",
   setup(bundler) {
+    bundler.onResolve({ filter: /^@node-rs\/crc32$/ }, () => addon("crc32.addon"));
     bundler.onResolve({ filter: /^\.\/binding$/ }, ({ importer }) =>
       importer.includes("/classic-level/") ? addon("classic-level.addon") : null,
     );

@@ -1,7 +1,7 @@
 /**
  * `node node/build/executable/main.ts FOLDER [ARCHITECTURE]` writes the standalone program `quorate` for Linux, and the licenses
- * of its parts. The program consists of Node, the bundled scripts, and the native addon of LevelDB.
- * The image and the tarballs that replace those of etcd contain it as `etcd`, `etcdctl`, and `etcdutl`.
+ * of its parts. The program consists of Node, the bundled scripts, and two native addons: classic-level for LevelDB, and
+ * @node-rs/crc32. The image and the tarballs that replace those of etcd contain it as `etcd`, `etcdctl`, and `etcdutl`.
  */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { join, resolve } from "node:path";
 import { type Addon, LOADER } from "../../executable/names.ts";
 import { NO_WARNINGS, V8_FLAGS } from "../../runtime/node-flags.ts";
 import { bundleScripts } from "./assets.ts";
-import { unpackLocked } from "./locked-package.ts";
+import { type Locked, unpackLocked } from "./locked-package.ts";
 
 const LEVELDB_PACKAGE = "node_modules/classic-level";
 /** LevelDB's addon for each supported architecture, by its name in `process.arch`. */
@@ -27,6 +27,7 @@ if (process.platform !== "linux" || !LEVELDB_ADDONS.has(process.arch))
   throw new Error("the standalone program can be built only on Linux, on x64 or arm64");
 
 const read = (...path: string[]): string => readFileSync(join(...path), "utf8");
+const lock = JSON.parse(read("package-lock.json")) as { packages: Record<string, Locked> };
 const { version, integrity } = JSON.parse(read("node/build/executable/node.json")) as {
   version: string;
   integrity: Record<string, string>;
@@ -37,11 +38,14 @@ const unpackNode = (cpu: string): string =>
 const node = unpackNode(architecture);
 // Node reads only the format that the same version writes, so this machine's own Node cannot be the builder.
 const builder = architecture === process.arch ? node : unpackNode(process.arch);
+const crcName = `@node-rs/crc32-linux-${architecture}-gnu`;
+const crc = unpackLocked(crcName, lock.packages[`node_modules/${crcName}`] as Locked, work.path);
 
 const scripts = await bundleScripts();
 for (const [name, text] of scripts.assets) writeFileSync(join(work.path, name), text);
 const addons: Record<Addon, string> = {
   "classic-level.addon": resolve(LEVELDB_PACKAGE, `prebuilds/linux-${architecture}`, levelDbAddon),
+  "crc32.addon": join(crc, `crc32.linux-${architecture}-gnu.node`),
 };
 const config = {
   executable: join(node, "bin/node"),
@@ -60,6 +64,7 @@ const licenses = [
   `Node.js\n\n${read(node, "LICENSE")}`,
   `LevelDB\n\n${read(LEVELDB_PACKAGE, "deps/leveldb/leveldb-1.20/LICENSE")}`,
   `Snappy\n\n${read(LEVELDB_PACKAGE, "deps/snappy/snappy/COPYING")}`,
+  `@node-rs/crc32\n\n${read("node_modules/@node-rs/crc32/LICENSE")}`,
   scripts.licenses,
 ];
 writeFileSync(join(folder, "LICENSES.txt"), licenses.join("\n\n"));

@@ -38,7 +38,7 @@ const ENCODER = [
 /** What a folder or file may import besides itself. Folders end with `/`; everything else is an exact name. */
 const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/base/": [],
-  "src/base/checksum.ts": ["node:zlib"],
+  "src/base/checksum.ts": ["node:zlib", "@node-rs/crc32"],
   "src/base/secrets.ts": ["node:crypto"],
   "src/base/text.ts": ["@exodus/bytes/encoding-lite.js"],
   "src/base/user-file.ts": ["node:fs", "node:fs/promises"],

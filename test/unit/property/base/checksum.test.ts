@@ -17,7 +17,7 @@ function plainCrc32c(bytes: Uint8Array, before: number): number {
   return ~crc >>> 0;
 }
 
-/** Every length around those at which the method changes: where folding begins, and at the ends of its chunks. */
+/** Every remainder that vector instructions can leave, for short and for long inputs. */
 const LENGTHS = [0, 1536, 32_768, 32_768 + 1536, 65_536].flatMap((edge) =>
   Array.from({ length: 70 }, (_, at) => Math.max(0, edge - 3) + at),
 );
