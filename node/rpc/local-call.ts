@@ -29,8 +29,8 @@ export type Caller = Pick<ServerCall, "header" | "remoteAddress" | "certificate"
   readonly parent?: Pick<ServerCall, "ended"> | null;
   /** Counts the messages of a stream until they are consumed. */
   readonly unsent?: UnsentShare;
-  /** Tells whether the client still reads. */
-  readonly reading?: { readonly progress: number };
+  /** See `StreamCall.readProgress`. */
+  readonly readProgress?: number;
 };
 
 /** Receives the responses of a local call. Nothing is called after `onEnd`. */
@@ -224,7 +224,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   }
 
   get readProgress(): number {
-    return this.#caller.reading?.progress ?? 0;
+    return this.#caller.readProgress ?? 0;
   }
 
   onRoom(bytes: number, callback: () => void): void {

@@ -98,6 +98,10 @@ export class HttpExchange implements StreamConsumer, HttpStream {
     return this.#stream.queuedBytes;
   }
 
+  get readProgress(): number {
+    return this.#stream.readProgress;
+  }
+
   pauseBody(isPaused: boolean): void {
     const stream = this.#stream;
     stream.isPaused = isPaused;

@@ -6,6 +6,7 @@ import type { UnsentShare } from "./send/unsent-share.ts";
 import type { HttpReceiver, HttpResponse, HttpStream } from "./service.ts";
 
 export class Http1Stream implements HttpStream {
+  readProgress = 0;
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
   readonly #connection: Http1Connection;
@@ -128,6 +129,7 @@ export class Http1Stream implements HttpStream {
 
   #onWritten(count: number): void {
     this.#queuedBytes -= count;
+    this.readProgress++;
     const callback = this.#onDrained;
     if (callback === null || this.#response.destroyed || this.#queuedBytes > this.#drainedAtBytes)
       return;

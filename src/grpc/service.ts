@@ -323,6 +323,8 @@ export interface HttpStream {
   reconnect(ageMsMin: number): boolean;
   /** Bytes that the socket has not taken yet. */
   readonly queuedBytes: number;
+  /** Changes whenever the client reads. */
+  readonly readProgress: number;
   /** Calls back once, as soon as `queuedBytes` is at most half of `limitBytes`, the caller's own limit for the queue. */
   onDrained(limitBytes: number, callback: () => void): void;
   end(): void;

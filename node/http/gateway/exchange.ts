@@ -10,30 +10,10 @@ export interface GatewayOptions {
   readonly memory: Accounts;
 }
 
-/** Tells a slow client from one that has stopped, even within one large value. */
-export class Reading {
-  readonly #stream: HttpStream;
-  #progress = 0;
-
-  constructor(stream: HttpStream) {
-    this.#stream = stream;
-  }
-
-  /** Always changes while nothing is left to read, because the client then waits for the member. */
-  get progress(): number {
-    const { queuedBytes, unsent } = this.#stream;
-    return queuedBytes === 0 && !unsent.isSocketFull ? ++this.#progress : this.#progress;
-  }
-
-  onDrained(): void {
-    this.#progress++;
-  }
-}
-
 /** One request to the gateway, with what is needed to answer it. */
 export interface Exchange {
   readonly options: GatewayOptions;
-  readonly caller: Caller & { readonly reading: Reading };
+  readonly caller: Caller;
   readonly stream: HttpStream;
   /** The header Content-Length, or null if the body's size is unknown. */
   readonly bodyBytes: number | null;

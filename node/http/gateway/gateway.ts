@@ -5,9 +5,10 @@
 import { API_ERRORS, GRPC_STATUS } from "../../../src/api/api-errors.ts";
 import { METHOD_BY_REST } from "../../../src/api/services.ts";
 import type { HttpHead, HttpReceiver, HttpStream } from "../../../src/grpc/service.ts";
+import type { Caller } from "../../rpc/local-call.ts";
 import { splitTarget } from "./access.ts";
 import { parseTimeout } from "./deadline.ts";
-import { type Exchange, type GatewayOptions, Reading } from "./exchange.ts";
+import type { GatewayOptions } from "./exchange.ts";
 import { httpStatus, respondWith, type Failure } from "./reply.ts";
 import { StreamRequest } from "./stream-request.ts";
 import { UnaryRequest } from "./unary-request.ts";
@@ -92,7 +93,8 @@ const UNPREFIXED: ReadonlySet<string> = new Set([
  * Describes the caller for the gRPC services. The metadata comes from the headers `Grpc-Metadata-…` and from those in
  * `UNPREFIXED`. As in etcd, the gateway ignores certificates: its clients authenticate with a token.
  */
-function callerOf({ headers, remoteAddress }: HttpHead, stream: HttpStream): Exchange["caller"] {
+function callerOf({ headers, remoteAddress }: HttpHead, stream: HttpStream): Caller {
+  let idleChecks = 0;
   return {
     header: (name) => {
       const value = headers.get(METADATA_PREFIX + name);
@@ -101,7 +103,11 @@ function callerOf({ headers, remoteAddress }: HttpHead, stream: HttpStream): Exc
     remoteAddress,
     certificate: null,
     unsent: stream.unsent,
-    reading: new Reading(stream),
+    get readProgress(): number {
+      // A client with nothing left to read has not stopped, but waits for the member.
+      if (stream.queuedBytes === 0 && !stream.unsent.isSocketFull) idleChecks++;
+      return stream.readProgress + idleChecks;
+    },
     reconnect: (ageMsMin) => stream.reconnect(ageMsMin),
   };
 }

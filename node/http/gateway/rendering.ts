@@ -74,10 +74,7 @@ async function* inTurns(
   for await (const text of encodeJsonParts(type, size, message.parts(), escapeHtml)) {
     yield text;
     await new Promise<void>((resolve) =>
-      stream.onDrained(QUEUED_BYTES_MAX, () => {
-        caller.reading.onDrained();
-        systemScheduler.onTurn(caller, resolve);
-      }),
+      stream.onDrained(QUEUED_BYTES_MAX, () => systemScheduler.onTurn(caller, resolve)),
     );
   }
 }

@@ -116,6 +116,7 @@ function toPost(head: HttpHead): HttpHead {
 }
 
 class WebSocketStream implements HttpStream {
+  readProgress = 0;
   readonly unsent: UnsentShare;
   readonly #webSocket: WebSocket;
   #receiver: HttpReceiver | null = null;
@@ -206,6 +207,7 @@ class WebSocketStream implements HttpStream {
   }
 
   #onSent(): void {
+    this.readProgress++;
     const callback = this.#onDrained;
     if (callback === null || !this.#isOpen || this.queuedBytes > this.#drainedBytesMax) return;
     this.#onDrained = null;

@@ -1,7 +1,6 @@
 /** Large JSON replies take turns at the main thread. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { Reading } from "../../../../../node/http/gateway/exchange.ts";
 import { toLongJson, writeLongBody } from "../../../../../node/http/gateway/rendering.ts";
 import { encodeRangeResponse, rangeResponse } from "../../../../../src/api/gen/kv.ts";
 import { keyValue } from "../../../../../src/api/gen/mvcc.ts";
@@ -20,12 +19,7 @@ it("a host with many large replies gets no more turns than a host with one", asy
       write: (_part: Uint8Array): void => void writers.push(host),
       onDrained: (_limitBytes: number, callback: () => void): void => callback(),
     } as HttpStream;
-    const caller = {
-      remoteAddress: `${host}:${port}`,
-      certificate: null,
-      header: () => undefined,
-      reading: new Reading(stream),
-    };
+    const caller = { remoteAddress: `${host}:${port}`, certificate: null, header: () => undefined };
     return writeLongBody({ stream, caller }, toLongJson(type, bytes));
   };
   const sent = [...Array.from({ length: 8 }, (_, port) => send("heavy", port)), send("light", 1)];
