@@ -17,9 +17,6 @@ import { append, contents, METADATA, run, state } from "../../../model/simulatio
 import { Prng } from "../../../../src/base/prng.ts";
 import { until } from "../../../support/tools.ts";
 
-/** As in `node/main.ts`. Reusing a segment loads WASI, of which Node would warn. */
-const AS_MEMBER = "--disable-warning=ExperimentalWarning";
-
 /** A fresh directory, removed with all it holds when the scope ends. */
 function scratch(): { readonly path: string } & Disposable {
   const path = fs.mkdtempSync(join(tmpdir(), "quorate-storage-"));
@@ -274,12 +271,7 @@ describe("Wal on files", () => {
     const script = fileURLToPath(new URL("./storage-writer.ts", import.meta.url));
     let durable = 0;
     for (let round = 0; round < 10; round++) {
-      const child = spawn(process.execPath, [
-        AS_MEMBER,
-        script,
-        directory.path,
-        String(seed + round),
-      ]);
+      const child = spawn(process.execPath, [script, directory.path, String(seed + round)]);
       const exited = once(child, "close");
       let output = "";
       let errors = "";
