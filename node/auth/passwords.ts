@@ -7,7 +7,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { Worker } from "node:worker_threads";
-import { threadScript } from "../../src/base/thread-script.ts";
+import { THREAD_FLAGS, threadScript } from "../../src/base/thread-script.ts";
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { type Caller, clientOf, FairQueue, type Share, UPKEEP } from "../../src/base/fair-queue.ts";
@@ -149,7 +149,7 @@ export class Passwords {
 
   #start(): Thread {
     const script = threadScript(import.meta.url, "password-worker");
-    const worker = new Worker(script, { name: "quorate-password", execArgv: [] });
+    const worker = new Worker(script, { name: "quorate-password", execArgv: THREAD_FLAGS });
     const thread: Thread = { worker, current: null, idleTimer: null };
     this.#threads.add(thread);
     worker.on("message", (answer: PasswordAnswer) => this.#onAnswer(thread, answer));

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { hex16 } from "../../src/base/hex.ts";
 import { TaskQueue } from "../../src/base/task-queue.ts";
-import { threadScript } from "../../src/base/thread-script.ts";
+import { THREAD_FLAGS, threadScript } from "../../src/base/thread-script.ts";
 import type { Client, KeyValue } from "../../src/client/client.ts";
 import { readStoredChanges } from "../../src/reports/key-changes.ts";
 import type { OpenedVersion, StoredValue } from "./api.ts";
@@ -114,7 +114,7 @@ class Decoder {
   async #run(task: ValueTask): Promise<OpenedVersion> {
     const worker = (this.#worker ??= new Worker(threadScript(import.meta.url, "value-thread"), {
       name: "quorate-value",
-      execArgv: [],
+      execArgv: THREAD_FLAGS,
       resourceLimits: { maxOldGenerationSizeMb: HEAP_MIB_MAX },
     }));
     const signal = AbortSignal.timeout(DECODING_MS_MAX);

@@ -7,6 +7,9 @@
 export const ADDONS = ["classic-level.addon", "crc32.addon"] as const;
 export type Addon = (typeof ADDONS)[number];
 
+/** A thread can load an addon only with this flag. */
+export const VFS_FLAG = "--experimental-vfs";
+
 /** The asset that every thread runs first. */
 export const LOADER = "loader.js";
 /** The asset that starts the program. */

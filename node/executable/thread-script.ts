@@ -1,5 +1,8 @@
 /** Replaces src/base/thread-script.ts in the standalone program, where each thread must run the loader first. */
-import { LOADER } from "./names.ts";
+import { NO_WARNINGS } from "../runtime/node-flags.ts";
+import { LOADER, VFS_FLAG } from "./names.ts";
+
+export const THREAD_FLAGS: string[] = [VFS_FLAG, NO_WARNINGS];
 
 export function threadScript(moduleUrl: string, name: string): URL {
   const script = `

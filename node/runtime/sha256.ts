@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { Worker } from "node:worker_threads";
 import { QuorateError } from "../../src/base/errors.ts";
-import { threadScript } from "../../src/base/thread-script.ts";
+import { THREAD_FLAGS, threadScript } from "../../src/base/thread-script.ts";
 import type { Sha256Task } from "./sha256-thread.ts";
 
 /** Hashing fewer bytes takes less time than starting a thread. */
@@ -50,7 +50,11 @@ class ThreadSha256 implements Sha256 {
   constructor() {
     const script = threadScript(import.meta.url, "sha256-thread");
     // The flags of this process may not suit a thread: `--eval` with `--input-type` ends it.
-    const options = { workerData: this.#memory.buffer, name: "quorate-sha256", execArgv: [] };
+    const options = {
+      workerData: this.#memory.buffer,
+      name: "quorate-sha256",
+      execArgv: THREAD_FLAGS,
+    };
     this.#worker = new Worker(script, options);
     this.#worker.on("message", (answer: Uint8Array | null) => {
       this.#unanswered--;

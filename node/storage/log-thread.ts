@@ -6,7 +6,7 @@
  * one of two shared buffers, which the request names by number.
  */
 import { Worker } from "node:worker_threads";
-import { threadScript } from "../../src/base/thread-script.ts";
+import { THREAD_FLAGS, threadScript } from "../../src/base/thread-script.ts";
 import { untilChanged } from "../../src/base/until-changed.ts";
 import type { BufferMessage, LogWriterData } from "./log-writer-thread.ts";
 import {
@@ -58,7 +58,7 @@ export class LogThread {
     const script = threadScript(import.meta.url, "log-writer-thread");
     const workerData: LogWriterData = { logControl: this.#memory, spins };
     // The thread does not inherit the flags of this process, because `--eval` with `--input-type` would end it.
-    this.#worker = new Worker(script, { workerData, name: "quorate-log", execArgv: [] });
+    this.#worker = new Worker(script, { workerData, name: "quorate-log", execArgv: THREAD_FLAGS });
     // The thread's first message says that it is ready. The event "online" comes too early, before the script is loaded.
     this.#worker.once("message", () => (this.#isReady = true));
     // Normally the thread ends only on request. If it crashes, the listener for "error" keeps the error from ending the process,

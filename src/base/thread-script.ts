@@ -5,3 +5,6 @@
 export function threadScript(moduleUrl: string, name: string): URL {
   return new URL(`./${name}${moduleUrl.slice(moduleUrl.lastIndexOf("."))}`, moduleUrl);
 }
+
+/** The `execArgv` of a thread. */
+export const THREAD_FLAGS: string[] = [];

@@ -257,7 +257,7 @@ describe("the program in the tarball", () => {
     const sandbox = `mount -t tmpfs -o mode=755 none ${root} && cd ${root} && mkdir bin proc dev tmp
       mount --bind ${dirname(socket)} bin && mount -t proc none proc && mount -t tmpfs -o noexec none tmp
       touch dev/null && mount --bind /dev/null dev/null
-      cp --parents /etc/ld.so.cache $(ldd bin/etcd | grep -o '/[^ ]*') . && mount -o remount,ro ${root}
+      cp --parents /etc/ld.so.cache $(ldd bin/etcd | grep -o '/[^ ]*') /lib/*-linux-gnu/librt.so.1 . && mount -o remount,ro ${root}
       exec env -i NOTIFY_SOCKET=/bin/notify $(command -v chroot) --userspec=65534:65534 . /bin/etcd "$@" >&-`;
     const [client = "", peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
     const flags = [

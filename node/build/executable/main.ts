@@ -7,7 +7,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { type Addon, LOADER } from "../../executable/names.ts";
+import { type Addon, LOADER, VFS_FLAG } from "../../executable/names.ts";
 import { NO_WARNINGS, V8_FLAGS } from "../../runtime/node-flags.ts";
 import { bundleScripts } from "./assets.ts";
 import { type Locked, unpackLocked } from "./locked-package.ts";
@@ -53,7 +53,7 @@ const config = {
   // The program contains this path, so it is relative. Each build then has the same bytes.
   main: LOADER,
   assets: { ...Object.fromEntries(scripts.assets.keys().map((name) => [name, name])), ...addons },
-  execArgv: [...V8_FLAGS, NO_WARNINGS, "--experimental-vfs"],
+  execArgv: [...V8_FLAGS, NO_WARNINGS, VFS_FLAG],
   disableExperimentalSEAWarning: true,
 };
 writeFileSync(join(work.path, "sea.json"), JSON.stringify(config));
