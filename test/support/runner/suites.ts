@@ -84,7 +84,10 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
     paths: ["operator", "charts", "manifests"],
     adds: ["conformance/operator/oldest-kubernetes.test.ts"],
   },
-  { paths: ["operator", "src"], adds: ["packaging/restore-job.test.ts"] },
+  {
+    paths: ["operator", "src/backup", "src/base", "src/process"],
+    adds: ["packaging/restore-job.test.ts"],
+  },
   {
     paths: ["charts", "manifests"],
     adds: ["conformance/operator-alerts.test.ts"],
