@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { build } from "esbuild";
 import { bundlePage } from "../console/bundle-page.ts";
 import { MANIFEST, MEMBER_SCRIPTS, ESBUILD_OPTIONS, licenses } from "./bundling.ts";
-import { plainMembers } from "./plain-members.ts";
 
 const OUTPUT = "dist/bin";
 /** Packages of many small modules, most of them unused. Loading them as they are takes 20, 1,100, and 110 ms. */
@@ -26,7 +25,6 @@ const { metafile } = await build({
     ...Object.keys(MANIFEST.dependencies).filter((name) => !INLINED.test(name)),
     "*/bundle-page.js",
   ],
-  plugins: [plainMembers],
   outdir: OUTPUT,
 });
 const page = await bundlePage("node/console");

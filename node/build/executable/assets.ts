@@ -5,7 +5,6 @@ import { type Plugin, build } from "esbuild";
 import { bundlePage } from "../../console/bundle-page.ts";
 import { type Addon, LOADER, START, assetOfPackage } from "../../executable/names.ts";
 import { MANIFEST, MEMBER_SCRIPTS, ESBUILD_OPTIONS, licenses } from "../bundling.ts";
-import { plainMembers } from "../plain-members.ts";
 
 /**
  * Loads the program. If the program waits for something that can no longer happen, the script exits with 13, as Node does for a
@@ -83,7 +82,7 @@ export async function bundleScripts(): Promise<Scripts> {
     entryPoints: Object.entries(MEMBER_SCRIPTS).map(([out, path]) => ({ in: `${path}.ts`, out })),
     // Only a checkout bundles the console's page at run time. The executable has the finished page among its assets.
     external: ["*/bundle-page.ts"],
-    plugins: [WITHOUT_FILES, ON_DEMAND, plainMembers],
+    plugins: [WITHOUT_FILES, ON_DEMAND],
   });
   // Bundles the packages that the program still refers to by name: the on-demand ones, and those loaded through `createRequire`.
   const packages = await build({

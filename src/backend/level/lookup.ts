@@ -1,7 +1,8 @@
 /**
  * Speeds up large range requests by reading records directly from LevelDB's table files. Such a request needs most records of the
  * blocks that it touches, and LevelDB would search and copy each of them separately. This works only for records that are never
- * overwritten, such as the versions of keys, since any table that contains one has the right value.
+ * overwritten, such as the versions of keys, since any table that contains one has the right value. A list of values of 500 bytes
+ * is about half again as fast with it.
  *
  * The caller reads the records that are not found here through LevelDB: those that are not in a table yet, those in tables that
  * were replaced, and those so far apart that LevelDB is faster.

@@ -173,8 +173,6 @@ const MEMBER: Program = {
     bcryptjs: ["auth/"],
     "pprof-format": ["runtime/pprof.ts"],
     esbuild: ["console/bundle-page.ts"],
-    acorn: [],
-    "acorn-walk": [],
     "prom-client": ["metrics/", "http/"],
     ws: ["http/gateway/"],
     yaml: ["config/"],
