@@ -250,9 +250,7 @@ export class Admission {
   }
 
   #peer(id: bigint): KnownPeer {
-    let peer = this.#peers.get(id);
-    if (peer === undefined) this.#peers.set(id, (peer = new KnownPeer()));
-    return peer;
+    return this.#peers.getOrInsertComputed(id, () => new KnownPeer());
   }
 
   /** Brings this member's standing up to date. For that, `OwnStanding` needs the history that each peer has last sent. */

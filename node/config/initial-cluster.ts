@@ -28,9 +28,7 @@ export function parseInitialCluster(where: string, text: string): Map<string, st
     const [name, url] = splitOnce(part.trim(), "=");
     if (name === "" || url === null)
       throwConfigError(`${where}: '${part}' must be written name=peer-url`);
-    const urls = members.get(name) ?? [];
-    urls.push(toPlainUrl(parsePeerUrl(where, url)));
-    members.set(name, urls);
+    members.getOrInsert(name, []).push(toPlainUrl(parsePeerUrl(where, url)));
   }
   const all = [...members.values()].flat();
   if (new Set(all).size !== all.length) {

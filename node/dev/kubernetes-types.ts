@@ -60,8 +60,7 @@ class Table {
   /** Returns the folder with the sources of a module or package, such as `k8s.io/api/core/v1`. */
   folderOf(path: string): string {
     const module = path.split("/").slice(0, 2).join("/");
-    const folder = this.#folders.get(module) ?? moduleFolder(module);
-    this.#folders.set(module, folder);
+    const folder = this.#folders.getOrInsertComputed(module, () => moduleFolder(module));
     return folder + path.slice(module.length);
   }
 

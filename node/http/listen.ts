@@ -94,10 +94,15 @@ function listenersOf(urls: readonly HostUrl[]): Listener[] {
     const isWildcard = ALL_ADDRESSES.has(host);
     const label = isUnix(url) ? socketPath(url) : `${host}:${portOf(url)}`;
     const key = isWildcard ? `*:${portOf(url)}` : label;
-    const listener = listeners.get(key) ?? { url, label, isWildcard, secure: false, plain: false };
+    const listener = listeners.getOrInsert(key, {
+      url,
+      label,
+      isWildcard,
+      secure: false,
+      plain: false,
+    });
     if (isSecure(url)) listener.secure = true;
     else listener.plain = true;
-    listeners.set(key, listener);
   }
   return [...listeners.values()].toSorted((a, b) => Number(a.isWildcard) - Number(b.isWildcard));
 }

@@ -252,8 +252,7 @@ export class CallEvents {
    * have one, it counts in the cause's shared episode, without address and user.
    */
   #countForCaller({ cause, ...caller }: Failure, elapsedMs: number): void {
-    const callers = this.#failingCallers.get(cause) ?? new Map<string, number>();
-    this.#failingCallers.set(cause, callers);
+    const callers = this.#failingCallers.getOrInsertComputed(cause, () => new Map());
     const ownSubject = JSON.stringify([cause, caller]);
     const isOverLimit = !callers.has(ownSubject) && callers.size >= FAILING_CALLERS_MAX;
     if (isOverLimit)

@@ -230,8 +230,7 @@ export class LeaseNewsExchange {
     for (const lease of this.#changedLeases) {
       const holder = holderOf(lease);
       if (holder === null) continue;
-      const group = groups.get(holder.connection) ?? [];
-      if (group.length === 0) groups.set(holder.connection, group);
+      const group = groups.getOrInsert(holder.connection, []);
       group.push({
         id: lease.id,
         user: holder.user,

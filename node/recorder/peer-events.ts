@@ -76,8 +76,7 @@ export class PeerEvents {
   }
 
   #peerOf(link: Link): Peer {
-    const peer = this.#peers.get(link) ?? new Peer(link, this.#context.events);
-    this.#peers.set(link, peer);
+    const peer = this.#peers.getOrInsertComputed(link, () => new Peer(link, this.#context.events));
     return peer;
   }
 }

@@ -22,11 +22,13 @@ export class HealthStats {
 
   onCheck(type: "livez" | "readyz", name: string, ok: boolean): void {
     const key = `${type}/${name}`;
-    let outcome = this.checks.get(key);
-    if (outcome === undefined) {
-      outcome = { type, name, succeeded: 0, failed: 0, lastOk: ok };
-      this.checks.set(key, outcome);
-    }
+    const outcome = this.checks.getOrInsert(key, {
+      type,
+      name,
+      succeeded: 0,
+      failed: 0,
+      lastOk: ok,
+    });
     outcome.lastOk = ok;
     if (ok) outcome.succeeded++;
     else outcome.failed++;

@@ -73,8 +73,7 @@ const searches = new WeakMap<DataDir, Search>();
  * operator takes an empty list as permission to delete the volume.
  */
 export async function findSetAside(dataDir: DataDir): Promise<SetAside[] | null> {
-  const search = searches.get(dataDir) ?? { found: null, running: null };
-  searches.set(dataDir, search);
+  const search = searches.getOrInsert(dataDir, { found: null, running: null });
   search.running ??= listSetAside(dataDir)
     .catch(() => search.found)
     .then((found) => {

@@ -9,7 +9,7 @@ import lock from "../../package-lock.json" with { type: "json" };
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { putMany, readAll, withClient } from "../support/members.ts";
 import { installPackage } from "../support/package.ts";
-import { ROOT } from "../support/scan.ts";
+import { importsOf, readTree, resolveImport, ROOT } from "../support/scan.ts";
 import { succeed, tool } from "../support/tools.ts";
 
 it("the built quorate-operator verifies and restores a backup on Node 24", async () => {
@@ -57,4 +57,16 @@ it("no package in the image needs more than Node 24, because that Job loads the 
       path !== "" && !dev && Number(/^\s*>=\s*(\d+)/.exec(engines?.node ?? "")?.[1]) > 24,
   );
   assert.deepEqual(newer, []);
+});
+
+it("no source of quorate-operator names a function that Node 24 lacks", () => {
+  const texts = new Map(
+    readTree(["src", "node", "operator"], /\.ts$/).map(({ path, text }) => [path, text]),
+  );
+  const imported = new Set(["operator/main.ts"]);
+  for (const path of imported)
+    for (const name of importsOf(texts.get(path) ?? "")) imported.add(resolveImport(path, name));
+  assert.ok(imported.has("src/backup/transfer/restore.ts"));
+  const isNewer = (path) => /getOrInsert|node:ffi|zlib\b.*\bcrc32c/.test(texts.get(path) ?? "");
+  assert.deepEqual([...imported].filter(isNewer), []);
 });

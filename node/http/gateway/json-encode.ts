@@ -213,22 +213,18 @@ const FIELDS_CACHE = new Map<AnyMessage, ReadonlyMap<number, FieldSpec>>();
 
 /** Returns the fields of a message type by their numbers. */
 function fieldsOf(type: AnyMessage): ReadonlyMap<number, FieldSpec> {
-  let fields = FIELDS_CACHE.get(type);
-  if (fields === undefined) {
-    fields = new Map(type.fields.map((field) => [field.number, field]));
-    FIELDS_CACHE.set(type, fields);
-  }
-  return fields;
+  return FIELDS_CACHE.getOrInsertComputed(
+    type,
+    ({ fields }) => new Map(fields.map((field) => [field.number, field])),
+  );
 }
 
 const ENUM_NAMES_CACHE = new Map<string, ReadonlyMap<number, string>>();
 
 function enumName(type: string, value: number): string | undefined {
-  let names = ENUM_NAMES_CACHE.get(type);
-  if (names === undefined) {
+  const names = ENUM_NAMES_CACHE.getOrInsertComputed(type, () => {
     const entries = Object.entries(assertDefined(ENUMS[type], "an enum"));
-    names = new Map(entries.map(([name, number]) => [number, name]));
-    ENUM_NAMES_CACHE.set(type, names);
-  }
+    return new Map(entries.map(([name, number]) => [number, name]));
+  });
   return names.get(value);
 }

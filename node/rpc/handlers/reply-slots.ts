@@ -37,9 +37,8 @@ export function answerInSlot(
   const bytes = replyBytes();
   const length = bytes > SLOT_BYTES ? "long" : "short";
   const kind = bytes === 0 ? call.path : `${call.path} ${length}`;
-  const byKind = slotsByMember.get(context) ?? new Map<string, MemoryAccount>();
-  const slots = byKind.get(kind) ?? new MemoryAccount(BYTES_MAX);
-  slotsByMember.set(context, byKind.set(kind, slots));
+  const byKind = slotsByMember.getOrInsertComputed(context, () => new Map());
+  const slots = byKind.getOrInsertComputed(kind, () => new MemoryAccount(BYTES_MAX));
   admit(slots, { call, answer, replyBytes });
 }
 

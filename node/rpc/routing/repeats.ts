@@ -142,9 +142,7 @@ export class Repeats {
 
   #clientOf({ remoteAddress }: ServerCall): Client {
     const host = withoutPort(remoteAddress);
-    let client = this.#clients.get(host);
-    if (client === undefined)
-      this.#clients.set(host, (client = { score: 0, lastRejectedPeriod: -1 }));
+    const client = this.#clients.getOrInsert(host, { score: 0, lastRejectedPeriod: -1 });
     return client;
   }
 

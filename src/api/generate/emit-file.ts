@@ -39,8 +39,7 @@ function emitImports(schema: Schema, file: ProtoFile, messages: readonly Message
       if (planned.message === null) continue;
       const from = resolve(schema, planned.message, message.name).file;
       if (from === file.name) continue;
-      const names = byFile.get(from) ?? new Set();
-      byFile.set(from, names.add(planned.message));
+      byFile.getOrInsert(from, new Set()).add(planned.message);
     }
   }
   const lines: string[] = [];
@@ -117,8 +116,7 @@ function emitMethod(
 ): { readonly type: string; readonly value: string } {
   const importType = (type: string): string => {
     const { file, type: found } = resolve(schema, type, "");
-    const used = usedTypesByFile.get(file) ?? new Set();
-    usedTypesByFile.set(file, used.add(found.name));
+    usedTypesByFile.getOrInsert(file, new Set()).add(found.name);
     return found.name;
   };
   const request = importType(rpc.request);

@@ -269,8 +269,7 @@ class Edit {
     const smallest = this.#userKey();
     const largest = this.#userKey();
     const path = join(this.#directory, `${String(number).padStart(6, "0")}.ldb`);
-    let tables = tablesByLevel.get(level);
-    if (tables === undefined) tablesByLevel.set(level, (tables = new Map()));
+    const tables = tablesByLevel.getOrInsert(level, new Map());
     tables.set(number, { path, size, smallest, largest });
   }
 
