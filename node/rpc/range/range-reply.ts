@@ -38,8 +38,10 @@ import { replyBytesMaxOf } from "./response-sizes.ts";
 
 /** Up to this size, copying a reply into one buffer is cheaper than passing several buffers to the socket. */
 const COPIED_BYTES_MAX = 16 * 1024;
-/** A reply may always keep this much, so that the rows of a short one are read only once. */
+/** A reply may always keep this much. */
 const KEPT_BYTES_MIN = 2 * PART_BYTES;
+/** A reply of up to this share of the account is kept whole. Otherwise a busy connection would read all its rows twice. */
+const WHOLE_SHARE = 1 / 64;
 /** A reply keeps this share of what its connection can spare. With all of it, the connection's other lists would have to wait. */
 const KEPT_SHARE = 3 / 4;
 const STORE_REPLACED: Failure = { status: Status.unavailable, text: API_ERRORS.timeout.text };
@@ -89,8 +91,8 @@ export class RangeReply implements Holder, ReplySource {
     this.#store = context.machine.store;
     this.#share = new ConnectionShare(context.memory.responses, call);
     this.#roomBytes = this.#share.roomBytes;
-    this.rows = this.#newRows(call);
     this.#expectedBytes = expectedBytes;
+    this.rows = this.#newRows(call);
     this.#count();
   }
 
@@ -324,8 +326,12 @@ export class RangeReply implements Holder, ReplySource {
   }
 
   #newRows(caller: RowFields["caller"]): RowFields {
-    const heldBytesMax = replyBytesMaxOf(this.#context.memory);
-    const keptBytesMax = Math.max(KEPT_BYTES_MIN, KEPT_SHARE * this.#share.spareBytes);
+    const { memory } = this.#context;
+    const isKeptWhole = this.#expectedBytes <= WHOLE_SHARE * memory.responses.bytesMax;
+    // The size is an estimate, and the buffers are not full.
+    const ownBytes = KEPT_BYTES_MIN + (isKeptWhole ? 2 * this.#expectedBytes : 0);
+    const keptBytesMax = Math.max(ownBytes, KEPT_SHARE * this.#share.spareBytes);
+    const heldBytesMax = replyBytesMaxOf(memory);
     return new RowFields(() => this.#count(), heldBytesMax, caller, keptBytesMax);
   }
 
