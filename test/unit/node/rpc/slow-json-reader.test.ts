@@ -57,7 +57,7 @@ it("lists of the JSON API may share a connection that is too slow to show each o
   const member = await AuthMember.start([
     "--unsafe-no-fsync",
     "--response-budget-bytes=4000000",
-    "--grpc-keepalive-timeout=2s",
+    "--grpc-keepalive-timeout=1s",
   ]);
   const client = new MemberClient(member.endpoint);
   const port = Number(member.endpoint.split(":").at(-1));
