@@ -57,7 +57,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a member list that cannot be read counts as empty",
     theme: "members",
-    first: 68,
+    first: 80,
     edits: [
       [
         "operator/cluster/observe/observe.ts",
@@ -300,7 +300,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "NOSPACE is cleared while a database is full",
     theme: "volumes",
-    first: 52,
+    first: 82,
     edits: [
       [
         "operator/cluster/plan/repair/space-repair.ts",
@@ -576,6 +576,6 @@ export const MUTANTS: readonly Mutant[] = [
     theme: "people",
     first: 54,
     edits: [["operator/cluster/plan/lifecycle/bootstrap.ts", "planRecoveryTask(view) ?? (", "("]],
-    rule: /convergence.*rescue-\S+ waiting for the operation Bootstrap/,
+    rule: /convergence.*waiting for the operation Bootstrap.*found data from the cluster/,
   },
 ];

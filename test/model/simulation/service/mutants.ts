@@ -110,7 +110,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   "a permission is checked before its member has caught up": {
     file: "node/rpc/routing/facts.ts",
     find: "this.readsState = readsState(rpc);",
-    replace: "this.readsState = readsState(rpc) && !hasToken(call);",
+    replace: 'this.readsState = readsState(rpc) && call.header("token") === undefined;',
     claim: "a restart brings back no permission",
   },
   "a token survives its password": {
