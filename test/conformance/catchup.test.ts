@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Fields, MemberClient, hashes } from "../support/client.ts";
+import { assertSameData } from "../support/checker.ts";
+import { type Fields, MemberClient } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { IS_TIMED, recordTiming, timedSize } from "../support/timings.ts";
 import { percentile, run, tool, until } from "../support/tools.ts";
@@ -147,10 +148,9 @@ describe("catch-up", () => {
         const ratio = Math.max(returned.p99, joined.p99) / Math.max(before, 5);
         recordTiming("p99 of puts during a catch-up, as a ratio", ratio);
       }
-      const voters = [...endpoints, third.endpoint];
-      assert.equal(new Set(await hashes(voters)).size, 1, "all members hold the same");
+      await assertSameData([first, second, third]);
       await promote(cluster, learner);
-      assert.equal(new Set(await hashes([...voters, learner.endpoint])).size, 1, "the learner too");
+      await assertSameData(cluster.members);
     });
   });
 });

@@ -98,6 +98,7 @@ async function check(scene: Scene, stage: () => Promise<Staged>): Promise<void> 
   await staged.follow?.();
   await until("clients are served", WAIT_MS, staged.isServing ?? (() => scene.isServing()), 500);
   await awaitVerdict(args, (one) => isOver(one, staged));
+  await scene.verify();
 }
 
 /**

@@ -1,9 +1,9 @@
 /** The leader is killed repeatedly under load, and no acknowledged write is lost. */
-import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Client } from "../../src/client/client.ts";
+import { assertSameData } from "../support/checker.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
-import { FailoverClient, findLeader, hashes } from "../support/client.ts";
+import { FailoverClient, findLeader } from "../support/client.ts";
 import { recordTiming, timedSize } from "../support/timings.ts";
 import { percentile } from "../support/tools.ts";
 import { Writer } from "../support/writer.ts";
@@ -60,7 +60,7 @@ describe("failover", () => {
           `p95 ${percentile(gaps, 0.95).toFixed(0)} ms, max ${Math.max(...gaps).toFixed(0)} ms; ` +
           `${writer.acknowledged} puts acknowledged, ${writer.failures.length} failed`,
       );
-      assert.equal(new Set(await hashes(endpoints)).size, 1, "all members hold the same");
+      await assertSameData(cluster.members);
       recordTiming("failover, median", percentile(gaps, 0.5));
       recordTiming("failover, p95", percentile(gaps, 0.95));
       recordTiming("failover, longest", Math.max(...gaps));

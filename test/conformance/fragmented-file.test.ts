@@ -11,7 +11,7 @@ import { type Client, op } from "../../src/client/client.ts";
 import { Cluster } from "../support/cluster.ts";
 import { clientOf } from "../support/following.ts";
 import { SEED } from "../support/seed.ts";
-import { command } from "../support/command-io.ts";
+import { succeeds } from "../support/command-io.ts";
 
 /** Overwrites and compacts, so that new pages fill the holes. The file is several times as large as the reader's cache. */
 async function fragment(client: Client): Promise<void> {
@@ -47,12 +47,6 @@ async function recordsOf(path: string, isLent: boolean) {
   for await (const some of reading.records())
     for (const { recordKey, payload } of some) records.push(Buffer.concat([recordKey, payload]));
   return { records, facts: reading.facts(), ...reads };
-}
-
-async function succeeds(...args: readonly string[]): Promise<string> {
-  const { code, stdout, stderr } = await command(args);
-  assert.equal(code, 0, stderr);
-  return stdout;
 }
 
 it("a fragmented snapshot of etcd gives the same records with lent pages, and is restored exactly", async () => {

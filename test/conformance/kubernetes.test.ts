@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { hashes } from "../support/client.ts";
+import { assertSameData } from "../support/checker.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { PatientClient, lifecycle } from "./support/deployments.ts";
 import { ControlPlane } from "../support/control-plane.ts";
@@ -86,8 +86,7 @@ describe("kube-apiserver", () => {
       } finally {
         await plane.stop({ keep });
       }
-      const endpoints = cluster.members.map(({ endpoint }) => endpoint);
-      assert.equal(new Set(await hashes(endpoints)).size, 1, "all members hold the same");
+      await assertSameData(cluster.members);
     });
   });
 });

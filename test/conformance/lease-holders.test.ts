@@ -5,7 +5,6 @@ import { Holders } from "../../src/api/gen/methods.ts";
 import { readEndedLeases, readLeases } from "../../src/reports/leases.ts";
 import { readLocks } from "../../src/reports/locks.ts";
 import { readWatchers } from "../../src/reports/watchers.ts";
-import { signalTo } from "../support/library-clients.ts";
 import { LeaseUsers, LOOPBACK, SHORT_LEASES, TTL } from "../process/lease-users.ts";
 import { awaitLeader } from "../support/members.ts";
 import { Cluster, type ClusterOptions, type Member } from "../support/cluster.ts";
@@ -121,7 +120,7 @@ describe("holders", () => {
           const { leases } = await others.call(Holders.listLeases, request, "local", { endpoint });
           return (leases[0]?.renewedUnixMs ?? 0) > 0;
         });
-        signalTo(follower, signal);
+        follower.signal(signal);
         const { reason, faultyMember, holder } = await users.endOf(id, others);
         assert.deepEqual([reason, faultyMember], ["memberLost", follower.name]);
         assert.match(holder?.address ?? "", LOOPBACK);

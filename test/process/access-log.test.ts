@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import type { Fields } from "../support/client.ts";
 import type { Member } from "../support/cluster.ts";
 import { tool, until } from "../support/tools.ts";
-import { withClient, withMembers } from "../support/members.ts";
+import { ask, withClient, withMembers } from "../support/members.ts";
 
 const WAIT_MS = 60_000;
 const ODD_NAME = 'a"\n{b}';
@@ -78,7 +78,7 @@ describe("a change of access", () => {
       for (const member of cluster.members) {
         await until("the last line", WAIT_MS, () => changesOf(member).length >= expected.length);
         assert.deepEqual(changesOf(member).map(essenceOf), expected);
-        assert.doesNotMatch(readFileSync(member.logFile, "utf8"), /hunter2|\$2[ab]\$|JDJ[hi]J/);
+        assert.doesNotMatch(member.log(), /hunter2|\$2[ab]\$|JDJ[hi]J/);
       }
     });
   });
@@ -87,13 +87,12 @@ describe("a change of access", () => {
     await withMembers(1, [], async (cluster) => {
       const member = cluster.member(0);
       const addRole = async (name: string): Promise<void> => {
-        await withClient(member, (client) => client.call("Auth/RoleAdd", { name }));
+        await ask(member, "Auth/RoleAdd", { name });
       };
       await addRole("before");
       await member.stop("SIGKILL");
       const linesBefore = changesOf(member).length;
-      cluster.restart(member);
-      await member.awaitHealthy();
+      await cluster.bounce(member);
       await addRole("after");
       await until("the line", WAIT_MS, () => changesOf(member).at(-1)?.["role"] === "after");
       // The store may have had the first change already, which is then not applied again.

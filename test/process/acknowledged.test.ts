@@ -14,11 +14,17 @@ import { leaseTimeToLiveRequest } from "../../src/api/gen/lease.ts";
 import { Auth, KV, Lease, Maintenance } from "../../src/api/gen/methods.ts";
 import { type Fields, MemberClient } from "../support/client.ts";
 import { type Cluster, type Member, refusingEndpoint } from "../support/cluster.ts";
+import { harmLog } from "../support/faults.ts";
 import { metadataOf, onPrefix } from "../support/auth/auth-member.ts";
 import { TokenClient } from "../support/auth/token-client.ts";
-import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, changeMembers, STABLE, withMembers } from "../support/members.ts";
+import {
+  changeMembers,
+  leaderFirst,
+  STABLE,
+  withMembers,
+  withSlowableMembers,
+} from "../support/members.ts";
 
 const SLOW_MS = 20;
 const ROUNDS = 20;
@@ -34,19 +40,16 @@ interface Pair {
 /** Runs `body` with a slow leader, and then with a slow follower. */
 async function withEachSlow(cluster: Cluster, body: (pair: Pair) => Promise<void>): Promise<void> {
   for (const role of ["leader", "follower"]) {
-    const leader = await awaitLeader(cluster);
-    const [quickMember, other] = cluster.members.filter((member) => member !== leader);
-    assert.ok(quickMember !== undefined && other !== undefined);
+    const [leader, quickMember, other] = await leaderFirst(cluster);
     const slowMember = role === "leader" ? leader : other;
     const quick = new TokenClient(quickMember.endpoint);
     const slow = new TokenClient(slowMember.endpoint);
-    slowDisk(slowMember, SLOW_MS);
+    using _slow = harmLog(slowMember, SLOW_MS);
     try {
       await body({ quick, slow, quickMember, slowMember });
     } catch (error) {
       throw new Error(`with a slow ${role}: ${String(error)}`, { cause: error });
     } finally {
-      slowDisk(slowMember, 0);
       quick.close();
       slow.close();
     }

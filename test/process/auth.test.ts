@@ -13,12 +13,13 @@ import { putRequest, rangeRequest } from "../../src/api/gen/kv.ts";
 import { Auth, KV, Lock, Maintenance } from "../../src/api/gen/methods.ts";
 import { Client, type UserPassword } from "../../src/client/client.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
+import { pause } from "../support/faults.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
 import { onPrefix } from "../support/auth/auth-member.ts";
 import { TokenClient } from "../support/auth/token-client.ts";
-import { awaitLeader, withMembers } from "../support/members.ts";
+import { leaderFirst, withMembers } from "../support/members.ts";
 
 const COST = "--bcrypt-cost=4";
 
@@ -145,15 +146,12 @@ describe("users of three members", () => {
   it("are known to all members at once, and to one that received a snapshot", async () => {
     const flags = [COST, "--snapshot-catchup-entries=10", "--wal-segment-bytes=4194304"];
     await withMembers(3, flags, async (cluster) => {
-      const leader = await awaitLeader(cluster);
-      const [behind, other] = cluster.members.filter((member) => member !== leader);
-      assert.ok(behind !== undefined && other !== undefined);
+      const [leader, behind] = await leaderFirst(cluster);
       await withToken(leader, (client) => enable(client, "r", "a"));
       await tokenIsKnownEverywhere(cluster, leader);
       await behind.stop("SIGKILL");
       await changeWithout(leader);
-      cluster.restart(behind);
-      await behind.awaitHealthy();
+      await cluster.bounce(behind);
       await withToken(behind, async (client) => {
         await until("the member that was behind knows the new password", 30_000, () =>
           login(client, "ann", "new").then(
@@ -221,23 +219,16 @@ describe("setting a user's password", () => {
 describe("a member that does not know yet that authentication is on", () => {
   it("catches up before it judges a call with a token", async () => {
     await withMembers(3, [COST], async (cluster) => {
-      const leader = await awaitLeader(cluster);
-      const behind = cluster.members.find((member) => member !== leader);
-      assert.ok(behind?.pid !== undefined);
-      const { pid } = behind;
+      const [leader, behind] = await leaderFirst(cluster);
       await withToken(behind, async (client) => {
         await client.ask(KV.put, putRequest({ key: Buffer.from("a/1") })); // connects
-        process.kill(pid, "SIGSTOP");
-        let writing = null;
-        try {
-          await withToken(leader, async (there) => {
-            await enable(there, "r", "a");
-            client.token = await login(there, "ann", "a");
-          });
-          writing = client.ask(KV.put, putRequest({ key: Buffer.from("a/1") }));
-        } finally {
-          process.kill(pid, "SIGCONT");
-        }
+        using paused = pause(behind);
+        await withToken(leader, async (there) => {
+          await enable(there, "r", "a");
+          client.token = await login(there, "ann", "a");
+        });
+        const writing = client.ask(KV.put, putRequest({ key: Buffer.from("a/1") }));
+        paused.end();
         await writing;
       });
     });

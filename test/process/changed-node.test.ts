@@ -6,13 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { Client } from "../../src/client/client.ts";
-import { Cluster, commandOf } from "../support/cluster.ts";
+import { Cluster, commandOf, preloaded } from "../support/cluster.ts";
 import { PATIENT } from "../support/patient.ts";
 import { issue, newAuthority, Pki } from "../support/tls.ts";
 
-/** Unlike an argument, the variable also reaches the threads. */
-const PRELOAD = `NODE_OPTIONS=--import=${import.meta.resolve("../support/changed-node-preload.ts")}`;
-const command = ["env", PRELOAD, ...commandOf("quorate")];
+const command = preloaded(import.meta.resolve("../support/changed-node-preload.ts"));
 
 async function writeAndRead(client: Client): Promise<void> {
   const [key, value] = [randomBytes(32), randomBytes(900_000)];

@@ -6,14 +6,17 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { Client } from "../../src/client/client.ts";
 
-import { hashes, MemberClient } from "../support/client.ts";
+import { assertSameData } from "../support/checker.ts";
+import { MemberClient } from "../support/client.ts";
 import { recordTiming } from "../support/timings.ts";
 import { until } from "../support/tools.ts";
 import { Writer } from "../support/writer.ts";
 import {
+  ask,
   awaitCaughtUp,
   awaitLeader,
   changeMembers,
+  leaderFirst,
   putMany,
   STABLE,
   statusFields,
@@ -30,19 +33,16 @@ describe("three members as processes", () => {
       for (const member of cluster.members) {
         await member.stop("SIGKILL");
         await writer.more(20);
-        cluster.restart(member);
-        await member.awaitHealthy();
+        await cluster.bounce(member);
       }
       await writer.finish(client, cluster.members);
-      assert.equal(new Set(await hashes(endpoints)).size, 1);
+      await assertSameData(cluster.members);
     });
   });
 
   it("transfer leadership when the leader gets SIGTERM, before its process ends", async () => {
     await withMembers(3, STABLE, async (cluster) => {
-      const leader = await awaitLeader(cluster);
-      const other = cluster.members.find((member) => member !== leader);
-      assert.ok(other !== undefined);
+      const [leader, other] = await leaderFirst(cluster);
       const term = Number((await statusFields(other))["raftTerm"]);
       const began = performance.now();
       const stopped = leader.stop("SIGTERM");
@@ -53,16 +53,14 @@ describe("three members as processes", () => {
       assert.equal(Number(after["raftTerm"]), term + 1, "one election, won at once");
       recordTiming("leadership transfer after SIGTERM", tookMs);
       assert.match(leader.logTail(), /"moved":true/, "the last log lines are written");
-      await withClient(next, (client) => client.call("KV/Put", { key: Buffer.from("after") }));
+      await ask(next, "KV/Put", { key: Buffer.from("after") });
     });
   });
 
   it("send a snapshot to a member that misses entries which the log no longer has", async () => {
     const flags = [...STABLE, "--snapshot-catchup-entries=10", "--wal-segment-bytes=4194304"];
     await withMembers(3, flags, async (cluster) => {
-      const leader = await awaitLeader(cluster);
-      const [behind] = cluster.members.filter((member) => member !== leader);
-      assert.ok(behind !== undefined);
+      const [leader, behind] = await leaderFirst(cluster);
       await withClient(leader, (client) => putMany(client, "early", 5));
       await behind.stop("SIGKILL");
       await withClient(leader, async (client) => {
@@ -77,14 +75,12 @@ describe("three members as processes", () => {
         assert.ok(!existsSync(first), "the log has dropped its first file");
         await putMany(client, "late", 20);
       });
-      cluster.restart(behind);
-      await behind.awaitHealthy();
+      await cluster.bounce(behind);
       await awaitCaughtUp(behind, leader);
       await until("its log names the state", 30_000, () => {
         return behind.logTail().includes("installed snapshot from peer");
       });
-      const endpoints = cluster.members.map((member) => member.endpoint);
-      assert.equal(new Set(await hashes(endpoints)).size, 1);
+      await assertSameData(cluster.members);
       await withClient(behind, async (client) => {
         const lease = (await client.call("Lease/LeaseTimeToLive", { ID: "9", keys: true })) as {
           keys: Buffer[];
@@ -93,10 +89,9 @@ describe("three members as processes", () => {
       });
       // The snapshot is durable.
       await behind.stop("SIGKILL");
-      cluster.restart(behind);
-      await behind.awaitHealthy();
+      await cluster.bounce(behind);
       await awaitCaughtUp(behind, leader);
-      assert.equal(new Set(await hashes(endpoints)).size, 1);
+      await assertSameData(cluster.members);
     });
   });
 });
@@ -131,8 +126,7 @@ describe("membership", () => {
         ),
       );
       await learner.awaitHealthy();
-      const endpoints = [first.endpoint, learner.endpoint];
-      assert.equal(new Set(await hashes(endpoints)).size, 1);
+      await assertSameData(cluster.members);
       await changeMembers(first, "MemberRemove", { ID: member.ID });
       await until("the removed member ends by itself", 30_000, () => !learner.running);
       await client.call("KV/Put", { key: Buffer.from("alone") });

@@ -5,14 +5,15 @@ import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import type { Fields } from "../support/client.ts";
-import { Cluster, type Member } from "../support/cluster.ts";
+import { Cluster, type Member, restoreFlags } from "../support/cluster.ts";
 import { command, type CommandOutcome } from "../support/command-io.ts";
 import {
-  awaitLeader,
+  ask,
   copyAtOnce,
+  leaderFirst,
   putMany,
-  STABLE,
   readAll,
+  STABLE,
   withClient,
   withMembers,
 } from "../support/members.ts";
@@ -40,10 +41,7 @@ async function restore(from: string, { member, cluster }: Target): Promise<Comma
     "snapshot",
     "restore",
     from,
-    `--data-dir=${member.dataDir}`,
-    `--name=${member.name}`,
-    `--initial-cluster=${cluster.initialCluster}`,
-    `--initial-advertise-peer-urls=${member.peerUrl}`,
+    ...restoreFlags(member, cluster.initialCluster),
     `--bump-revision=${BUMP}`,
     "--min-revision=0",
     "--write-out=json",
@@ -61,17 +59,14 @@ async function prepare(members: number): Promise<Target> {
 }
 
 async function headerOf(member: Member): Promise<Readonly<Record<string, string>>> {
-  const { header } = await withClient(member, (client) =>
-    client.call("KV/Range", { key: Buffer.from("x") }, 10_000),
-  );
+  const { header } = await ask(member, "KV/Range", { key: Buffer.from("x") }, 10_000);
   return header as Readonly<Record<string, string>>;
 }
 
 describe("a copy of a running member's data directory", () => {
   it("becomes a new cluster with every write acknowledged before, and the old cluster never hears of it", async () => {
     await withMembers(3, PATIENT, async (cluster) => {
-      const leader = await awaitLeader(cluster);
-      const source = cluster.members.find((member) => member !== leader) ?? leader;
+      const [leader, source] = await leaderFirst(cluster);
       const copy = join(cluster.folder, "copy");
       const before = await withClient(leader, (client) => putMany(client, "k", 2_000, 500));
       const { revision = "" } = await headerOf(source);
@@ -87,17 +82,16 @@ describe("a copy of a running member's data directory", () => {
         const restored = await restore(copy, target);
         assert.equal(restored.code, 0, restored.stderr);
         assert.deepEqual(filesOf(copy), files);
-        target.cluster.restart(target.member);
-        await target.member.awaitHealthy();
+        await target.cluster.bounce(target.member);
         const found = await withClient(target.member, readAll);
         for (const [key, value] of before) assert.equal(found.get(key), value, key);
         const [old, own] = [await headerOf(leader), await headerOf(target.member)];
         assert.notEqual(own["clusterId"], old["clusterId"]);
         assert.notEqual(own["memberId"], (await headerOf(source))["memberId"]);
         assert.ok(Number(own["revision"]) >= Number(revision) + BUMP);
-        const { members } = (await withClient(target.member, (client) =>
-          client.call("Cluster/MemberList", {}),
-        )) as { members: readonly Fields[] };
+        const { members } = (await ask(target.member, "Cluster/MemberList")) as {
+          members: readonly Fields[];
+        };
         assert.deepEqual(
           members.map(({ name, peerURLs }) => [name, peerURLs]),
           [[target.member.name, [target.member.peerUrl]]],

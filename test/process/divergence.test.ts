@@ -7,24 +7,17 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { status } from "@grpc/grpc-js";
 
-import { type Fields, findLeader, hashes, MemberClient, statusOf } from "../support/client.ts";
+import { assertSameData } from "../support/checker.ts";
+import { type Fields, findLeader, statusOf } from "../support/client.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
 import { divert } from "../support/damage.ts";
+import { ask } from "../support/members.ts";
 import { until } from "../support/tools.ts";
 import { variation } from "../support/parts.ts";
 
 const REPAIR = "--corruption-repair";
 const GATES = "--feature-gates=InitialCorruptCheck=true,CompactHashCheck=true";
 const KEY = Buffer.from("k5");
-
-async function ask(member: Member, name: string, request: Fields = {}): Promise<Fields> {
-  const client = new MemberClient(member.endpoint);
-  try {
-    return await client.call(name, request);
-  } finally {
-    client.close();
-  }
-}
 
 /** Starts a cluster, changes one value on the disk of its last member, and restarts that member. */
 async function withDivergent(
@@ -50,13 +43,11 @@ async function withDivergent(
 }
 
 async function awaitRebuilt(cluster: Cluster, member: Member): Promise<void> {
-  await until("the member is rebuilt", 30_000, () =>
-    member.hasLogged("rebuilt this member from its peers"),
-  );
+  await member.awaitLogged("rebuilt this member from its peers");
   await member.awaitHealthy();
   const { kvs } = (await ask(member, "KV/Range", { key: KEY })) as { kvs: Fields[] };
   assert.equal(String(kvs[0]?.["value"]), "k5");
-  assert.equal(new Set(await hashes(cluster.members.map(({ endpoint }) => endpoint))).size, 1);
+  await assertSameData(cluster.members);
   const { alarms } = (await ask(member, "Maintenance/Alarm")) as { alarms: unknown[] };
   assert.deepEqual(alarms, [], "no alarm is left to disarm");
 }

@@ -9,10 +9,10 @@ import type { ShownEvent } from "../../src/reports/events-report.ts";
 import { readEvents } from "../../src/reports/events.ts";
 import { type Survey, surveyMembers } from "../../src/reports/members.ts";
 import { commandOf, Cluster, type Member } from "../support/cluster.ts";
+import { harmLog } from "../support/faults.ts";
 import { Pki } from "../support/tls.ts";
 import { succeed, until } from "../support/tools.ts";
-import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
-import { awaitLeader, withMembers, QUICK } from "../support/members.ts";
+import { awaitLeader, QUICK, withMembers, withSlowableMembers } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 function clientOf({ members }: Cluster, name: string | null = null): Client {
@@ -69,7 +69,7 @@ describe("the members' events", () => {
           },
         });
         const paused = await awaitLeader(cluster);
-        process.kill(paused.pid ?? Number.NaN, "SIGSTOP");
+        paused.signal("SIGSTOP");
         const killed = await awaitLeader(cluster, paused);
         const silence = await awaitEvent(
           client,
@@ -77,7 +77,7 @@ describe("the members' events", () => {
           at(killed),
         );
         assert.ok(silence.totalMs >= 800, silence.text);
-        process.kill(paused.pid ?? Number.NaN, "SIGCONT");
+        paused.signal("SIGCONT");
         await awaitEvent(client, { member: paused.name, kind: "election", cause: "deposed" });
 
         await killed.stop("SIGKILL");
@@ -122,13 +122,13 @@ describe("the members' events", () => {
     await withSlowableMembers(1, QUICK, async (cluster) => {
       await using client = clientOf(cluster);
       const member = cluster.member(0);
-      process.kill(member.pid ?? Number.NaN, "SIGSTOP");
+      member.signal("SIGSTOP");
       await sleep(700);
-      process.kill(member.pid ?? Number.NaN, "SIGCONT");
+      member.signal("SIGCONT");
       const stall = await awaitEvent(client, { kind: "stall", cause: "paused" });
       assert.ok(stall.worstMs >= 600, stall.text);
 
-      slowDisk(member, "forever");
+      const hang = harmLog(member, "forever");
       // Only the log's thread hangs, which takes large writes once it has started.
       const puts: Promise<unknown>[] = [];
       await until("a write hangs", 30_000, async () => {
@@ -141,7 +141,7 @@ describe("the members' events", () => {
       const disk = await awaitEvent(client, { kind: "slowDisk", cause: "wal", isOngoing: true });
       assert.ok(disk.worstMs >= 600, disk.text);
       assert.equal(disk.severity, "problem");
-      slowDisk(member, 0);
+      hang.end();
       await Promise.all(puts);
       await awaitEvent(client, { kind: "slowCalls", method: "KV/Put" });
     });

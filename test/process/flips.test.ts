@@ -4,11 +4,12 @@
  * repeats a run.
  */
 import assert from "node:assert/strict";
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { describe, it } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
 import { Client } from "../../src/client/client.ts";
-import { type Fields, MemberClient, findLeader, hashes } from "../support/client.ts";
+import { assertSameData } from "../support/checker.ts";
+import { type Fields, MemberClient, findLeader } from "../support/client.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
 import {
   flipBits,
@@ -124,7 +125,7 @@ async function round(
   random: Prng,
 ): Promise<Outcome | null> {
   const logFrom = statSync(member.logFile).size;
-  const said = (): string => readFileSync(member.logFile, "utf8").slice(logFrom);
+  const said = (): string => member.log().slice(logFrom);
   if (how !== "running") await member.stop(how as NodeJS.Signals);
   const place = pickPlace(member.dataDir, kind, random);
   const value =
@@ -164,8 +165,7 @@ describe("flipped bytes", () => {
       const endpoints = cluster.members.map(({ endpoint }) => endpoint);
       for (const member of cluster.members) {
         await member.stop("SIGTERM"); // so that each store has tables
-        cluster.restart(member);
-        await member.awaitHealthy();
+        await cluster.bounce(member);
       }
       await using client = new Client({ endpoints, attemptTimeoutMs: 1_000 });
       using writer = await Writer.start(client, {
@@ -205,7 +205,7 @@ describe("flipped bytes", () => {
       assert.ok(ends.rebuilt !== undefined, "no flip has led to a rebuild");
       await cluster.awaitHealthy();
       await writer.finish(client, cluster.members);
-      assert.equal(new Set(await hashes(endpoints)).size, 1);
+      await assertSameData(cluster.members);
     });
   });
 });

@@ -5,7 +5,7 @@ import { FollowState } from "../../src/api/gen/command.ts";
 import { Follow } from "../../src/api/gen/methods.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Cluster } from "../support/cluster.ts";
-import { awaitEqual, clientOf, followStatus, startStandby } from "../support/following.ts";
+import { awaitEqual, followStatus, withStandby } from "../support/following.ts";
 import { until } from "../support/tools.ts";
 import { awaitLeader, QUICK, STABLE } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
@@ -15,27 +15,12 @@ async function withBoth({ members, sourceFlags = [], meanwhile = async () => {} 
   const [sourceMembers, standbyMembers] = members;
   const flags = [...STABLE, ...sourceFlags];
   const source = await Cluster.start({ product: "quorate", members: sourceMembers, flags });
-  const from = clientOf(source);
-  let standby = null;
-  let to = null;
-  let keep = true;
-  try {
+  const fill = async (from) => {
     await from.kv.put("first", "before");
-    standby = await startStandby(source, {
-      members: standbyMembers,
-      kind: "quorate",
-      flags: STABLE,
-      meanwhile: () => meanwhile(from),
-    });
-    to = clientOf(standby);
-    await body({ source, standby, from, to });
-    keep = false;
-  } finally {
-    from.close();
-    to?.close();
-    await source.stop({ keep });
-    await standby?.stop({ keep });
-  }
+    const options = { members: standbyMembers, kind: "quorate", flags: STABLE };
+    return { ...options, meanwhile: () => meanwhile(from) };
+  };
+  await withStandby(source, fill, body);
 }
 
 describe("a cluster that follows the log of another one", { timeout: 300_000 }, () => {

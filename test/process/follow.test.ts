@@ -10,7 +10,13 @@ import { FollowState } from "../../src/api/gen/command.ts";
 import { Follow } from "../../src/api/gen/methods.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Cluster } from "../support/cluster.ts";
-import { awaitEqual, clientOf, followStatus, startStandby } from "../support/following.ts";
+import {
+  awaitEqual,
+  clientOf,
+  followStatus,
+  startStandby,
+  withStandby,
+} from "../support/following.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../support/command-io.ts";
 import { STABLE } from "../support/members.ts";
@@ -18,23 +24,12 @@ import { STABLE } from "../support/members.ts";
 /** Starts a cluster, and another one with `members` that follows it. */
 async function withBoth(members, body, kind: "etcd" | "quorate" = "etcd") {
   const source = await Cluster.start({ product: "quorate", members: 1, flags: STABLE });
-  const from = clientOf(source);
-  let standby = null;
-  let to = null;
-  let keep = true;
-  try {
+  const fill = async (from) => {
     const lease = await from.leases.grant(1_000, { id: 71n });
     await from.kv.put("leased", "before", { lease: lease.id });
-    standby = await startStandby(source, { members, kind, flags: STABLE });
-    to = clientOf(standby);
-    await body({ source, standby, from, to });
-    keep = false;
-  } finally {
-    from.close();
-    to?.close();
-    await source.stop({ keep });
-    await standby?.stop({ keep });
-  }
+    return { members, kind, flags: STABLE };
+  };
+  await withStandby(source, fill, body);
 }
 
 describe("a cluster that follows another one", { timeout: 300_000 }, () => {

@@ -7,7 +7,6 @@ import { surveyMembers } from "../../src/reports/members.ts";
 import { type Member } from "../support/cluster.ts";
 import { awaitFinding } from "../support/doctor.ts";
 import { until } from "../support/tools.ts";
-import { signalTo } from "../support/library-clients.ts";
 import {
   changeMembers,
   copyAtOnce,
@@ -106,12 +105,12 @@ describe("a member that has forgotten", () => {
       await awaitSeen(learner);
       const voters = [staying, leaving];
       // The learner would otherwise object in time.
-      signalTo(learner, "SIGSTOP");
+      learner.signal("SIGSTOP");
       await Promise.all(voters.map((member) => member.stop("SIGKILL")));
       for (const member of voters) replaceDisk(member, null);
       await restartAll(cluster, voters);
       await changeMembers(staying, "MemberRemove", { ID: await idOf(leaving) });
-      signalTo(learner, "SIGCONT");
+      learner.signal("SIGCONT");
       await until("they have met", 60_000, () => staying.hasLogged("another history"));
       assert.equal(staying.hasLogged("this member is kept out"), false);
       await staying.awaitHealthy(60_000);

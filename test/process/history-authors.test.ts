@@ -38,8 +38,7 @@ describe("the users of a key's versions", () => {
 
   async function restart(signal: NodeJS.Signals): Promise<void> {
     await first.stop(signal);
-    cluster.restart(first);
-    await first.awaitHealthy();
+    await cluster.bounce(first);
   }
 
   before(async () => {

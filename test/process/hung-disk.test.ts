@@ -1,35 +1,27 @@
 /** The event loop of a member with peers does not wait for its disk. */
 import assert from "node:assert/strict";
-import { mkdtempDisposableSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync, writeFileSync } from "node:fs";
 import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cluster, commandOf } from "../support/cluster.ts";
+import { Cluster, preloaded } from "../support/cluster.ts";
+import { harmLog, withLogFaults } from "../support/faults.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { putMany, readAll, STABLE, statusFields, withClient } from "../support/members.ts";
+import { ask, putMany, readAll, STABLE, statusFields, withClient } from "../support/members.ts";
 
-/** The command of a member that loads this file of `test/support`, with further environment variables. */
-function preloaded(file: string, ...variables: string[]): string[] {
-  const preload = `--import=${import.meta.resolve(`../support/${file}`)}`;
-  const options = `NODE_OPTIONS=${process.env["NODE_OPTIONS"] ?? ""} ${preload}`;
-  return ["env", options, ...variables, ...commandOf("quorate")];
-}
+const WATCHED = preloaded(import.meta.resolve("../support/blocking-calls-preload.ts"));
 
 it("members with peers answer while a small write of their logs hangs", async () => {
-  using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-hung-"));
-  const fault = join(folder.path, "fault");
   await using cluster = await Cluster.start({
     product: "quorate",
     members: 2,
-    command: preloaded("slow-disk-preload.ts", `SLOW_DISK_FILE=${fault}`),
+    command: withLogFaults("all"),
     // Without syncs, any disk is fast enough for the event loop.
     flags: [...STABLE, "--unsafe-no-fsync"],
   });
   await withClient(cluster.member(0), async (client) => {
     for (let round = 0; round < 50; round++) await putMany(client, "before", 1);
-    writeFileSync(fault, "forever");
+    const hangs = cluster.members.map((member) => harmLog(member, "forever"));
     let isAcknowledged = false;
     const put = putMany(client, "during", 1).then(() => (isAcknowledged = true));
     await until("the put is proposed", 30_000, async () => {
@@ -38,7 +30,7 @@ it("members with peers answer while a small write of their logs hangs", async ()
     });
     for (let round = 0; round < 5; round++) await Promise.all(cluster.members.map(statusFields));
     assert.equal(isAcknowledged, false);
-    rmSync(fault);
+    for (const hang of hangs) hang.end();
     await put;
   });
 });
@@ -47,7 +39,7 @@ it("members with peers make no blocking call on their data directories to write 
   await using cluster = await Cluster.start({
     product: "quorate",
     members: 2,
-    command: preloaded("blocking-calls-preload.ts"),
+    command: WATCHED,
     flags: STABLE,
   });
   const files = cluster.members.map(({ dataDir }) => `${dataDir}.blocking`);
@@ -64,11 +56,10 @@ it("members with peers make no blocking call on their data directories to write 
 });
 
 it("members make no blocking call on their data directories when a peer publishes its name", async () => {
-  const command = preloaded("blocking-calls-preload.ts");
   await using cluster = await Cluster.prepare({
     product: "quorate",
     members: 3,
-    command,
+    command: WATCHED,
     flags: STABLE,
   });
   const early = [cluster.member(0), cluster.member(1)];
@@ -78,9 +69,7 @@ it("members make no blocking call on their data directories when a peer publishe
   cluster.restart(cluster.member(2));
   for (const member of early) {
     await until(`${member.name} knows the name of m2`, 60_000, async () => {
-      const { members } = await withClient(member, (client) =>
-        client.call("Cluster/MemberList", {}, 10_000),
-      );
+      const { members } = await ask(member, "Cluster/MemberList", {}, 10_000);
       return JSON.stringify(members).includes(cluster.member(2).clientUrl);
     });
     assert.equal(readFileSync(`${member.dataDir}.blocking`, "utf8"), "");

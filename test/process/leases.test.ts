@@ -13,7 +13,6 @@ import { readWatchers } from "../../src/reports/watchers.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { signalTo } from "../support/library-clients.ts";
 import { LeaseUsers, LOOPBACK, SHORT_LEASES, TTL } from "./lease-users.ts";
 import { awaitLeader } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
@@ -34,10 +33,6 @@ async function awaitWatchers(client: Client, count: number): Promise<void> {
     30_000,
     async () => (await readWatchers(client)).total === count,
   );
-}
-
-async function awaitLogged(member: Member, text: string): Promise<void> {
-  await until(`${text} is logged`, 30_000, () => member.hasLogged(text));
 }
 
 describe("leases", { concurrency: true }, () => {
@@ -147,7 +142,7 @@ describe("leases", { concurrency: true }, () => {
         counts.toSorted((a, b) => Number(a) - Number(b)),
         [0, 0, 1],
       );
-      await awaitLogged(leader, '"reason":"disconnected"');
+      await leader.awaitLogged('"reason":"disconnected"');
     });
 
     it("blames a dead leader for the leases of its own clients only, and remembers what it has explained", async () => {
@@ -182,11 +177,10 @@ describe("leases", { concurrency: true }, () => {
         users.keep(client, "expired", 3 * TTL),
         users.keep(client, "given-up", 3 * TTL),
       ]);
-      signalTo(leader, "SIGSTOP");
+      leader.signal("SIGSTOP");
       await Promise.all([expired.lost, revoked.lost]);
       await leader.stop("SIGKILL");
-      users.cluster.restart(leader);
-      await leader.awaitHealthy();
+      await users.cluster.bounce(leader);
       await client.leases.revoke(revoked.id);
       const ends = await Promise.all([expired, revoked].map(({ id }) => users.endOf(id)));
       assert.deepEqual(
@@ -222,12 +216,12 @@ describe("leases", { concurrency: true }, () => {
 
     it("blames a stall of the member", async () => {
       const { id, lost } = await users.keep(connect("alice"), "alice/stalled");
-      signalTo(member, "SIGSTOP");
+      member.signal("SIGSTOP");
       await lost;
-      signalTo(member, "SIGCONT");
+      member.signal("SIGCONT");
       const { reason, faultyMember, holder } = await users.endOf(id);
       assert.deepEqual([reason, faultyMember, holder?.user], ["serverSlow", "m0", "alice"]);
-      await awaitLogged(member, "a lease ended because the cluster could not renew it");
+      await member.awaitLogged("a lease ended because the cluster could not renew it");
     });
 
     it("shows a user only what concerns its keys, and only its own addresses", async () => {
@@ -326,9 +320,7 @@ describe("leases", { concurrency: true }, () => {
 
     it("finds an end by its key after a restart, although it has stored no key", async () => {
       const orphan = (await users.admin.leases.grant(TTL)).id;
-      await member.stop("SIGTERM");
-      users.cluster.restart(member);
-      await member.awaitHealthy();
+      await users.cluster.bounce(member);
       const find = async (name: string, key: string): Promise<string[]> => {
         const { ended } = await readEndedLeases(connect(name), { key: Buffer.from(key) });
         return ended.map(({ reason, holder }) => `${reason} ${holder?.user}`);

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../support/tools.ts";
-import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
-import { changeMembers, putMany, withClient } from "../support/members.ts";
+import { changeMembers, putMany, withClient, withSlowableMembers } from "../support/members.ts";
 import { refusingEndpoint } from "../support/cluster.ts";
+import { harmLog } from "../support/faults.ts";
 
 const ELECTION_MS = 50;
 const FLAGS = ["--heartbeat-interval=10", `--election-timeout=${ELECTION_MS}`];
@@ -29,16 +29,16 @@ describe("/livez", () => {
           assert.equal(await livez(), "200 ok\n");
       };
 
-      slowDisk(member, 8 * ELECTION_MS);
+      harmLog(member, 8 * ELECTION_MS);
       await staysAlive(put);
 
-      slowDisk(member, "forever");
+      const hang = harmLog(member, "forever");
       await until("the member is not alive", 60_000, async () => {
         void put();
         return (await livez()).startsWith("503");
       });
       assert.match(await livez(), /progress failed: a write of the log has made no progress/);
-      slowDisk(member, 0);
+      hang.end();
       await until("the member is alive again", 60_000, async () => (await livez()) === "200 ok\n");
 
       using absent = await refusingEndpoint();

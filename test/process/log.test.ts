@@ -161,8 +161,7 @@ describe("the log as a stream", () => {
       await leader.stop("SIGKILL");
       const before = acknowledged.length;
       await until("writes go on", 30_000, () => acknowledged.length > before + 50);
-      cluster.restart(leader);
-      await leader.awaitHealthy();
+      await cluster.bounce(leader);
       isWriting = false;
       await writing;
       await using last = await client.log.read();

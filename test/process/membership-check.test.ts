@@ -8,18 +8,14 @@ import { type Member, refusingEndpoint } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import {
   awaitCaughtUp,
-  awaitLeader,
   changeMembers,
-  statusFields,
+  idOf,
+  leaderFirst,
   withClient,
   withMembers,
 } from "../support/members.ts";
 
 const UNHEALTHY = /etcdserver: unhealthy cluster/;
-
-async function idOf(member: Member): Promise<string> {
-  return String(((await statusFields(member))["header"] as Fields)["memberId"]);
-}
 
 function ask(member: Member, name: string, request: Fields): Promise<Fields> {
   return withClient(member, (client) => client.call(`Cluster/${name}`, request, 10_000));
@@ -43,9 +39,7 @@ async function awaitHealthy(member: Member): Promise<void> {
 describe("a change of membership", () => {
   it("is rejected by the leader and by followers while it would lose the quorum", async () => {
     await withMembers(3, [], async (cluster) => {
-      const leader = await awaitLeader(cluster);
-      const [follower, down] = cluster.members.filter((member) => member !== leader);
-      assert.ok(follower !== undefined && down !== undefined);
+      const [leader, follower, down] = await leaderFirst(cluster);
       const [leaderId, followerId, downId] = [
         await idOf(leader),
         await idOf(follower),
@@ -72,8 +66,7 @@ describe("a change of membership", () => {
       await put(follower);
 
       // A member that has returned counts only after a while, since it may fail again.
-      cluster.restart(down);
-      await down.awaitHealthy();
+      await cluster.bounce(down);
       await assert.rejects(ask(follower, "MemberAdd", { peerURLs }), UNHEALTHY);
       await awaitHealthy(follower);
       await down.stop("SIGKILL");
@@ -97,9 +90,7 @@ describe("a change of membership", () => {
 
   it("sends the clients of a removed member elsewhere, and does not call it a learner", async () => {
     await withMembers(3, [], async (cluster) => {
-      const leader = await awaitLeader(cluster);
-      const removed = cluster.members.find((member) => member !== leader);
-      assert.ok(removed !== undefined);
+      const [leader, removed] = await leaderFirst(cluster);
       await awaitHealthy(leader);
       const errors = new Set<string>();
       const stop = new AbortController();
@@ -130,9 +121,7 @@ describe("a change of membership", () => {
 
   it("promotes a learner that has caught up, also through a follower, but not one that is down", async () => {
     await withMembers(3, [], async (cluster) => {
-      const leader = await awaitLeader(cluster);
-      const [follower, other] = cluster.members.filter((member) => member !== leader);
-      assert.ok(follower !== undefined && other !== undefined);
+      const [leader, follower, other] = await leaderFirst(cluster);
       const learner = await cluster.prepareMember();
       const { member } = (await changeMembers(follower, "MemberAdd", {
         peerURLs: [learner.peerUrl],

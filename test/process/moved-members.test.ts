@@ -2,7 +2,7 @@
 import { describe, it } from "node:test";
 import { freePorts } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { statusFields, withClient, withMembers, STABLE } from "../support/members.ts";
+import { ask, STABLE, statusFields, withMembers } from "../support/members.ts";
 
 const WAIT_MS = 60_000;
 
@@ -23,7 +23,7 @@ describe("two of three members that have moved", () => {
         member.start(cluster.initialCluster, "new", [...STABLE, ...flags]);
       }
       const succeeds = (method: string, request: Record<string, unknown>): Promise<boolean> =>
-        withClient(stays, (client) => client.call(method, request, 5_000)).then(
+        ask(stays, method, request, 5_000).then(
           () => true,
           () => false,
         );
@@ -32,9 +32,7 @@ describe("two of three members that have moved", () => {
         const { leader } = await statusFields(stays);
         return ids.map(String).includes(String(leader)) && succeeds("Lease/LeaseLeases", {});
       });
-      await until("the log names the way out", WAIT_MS, () =>
-        stays.hasLogged("if it has moved, run member update"),
-      );
+      await stays.awaitLogged("if it has moved, run member update", WAIT_MS);
       for (const [at, ID] of ids.entries()) {
         await until("the member is updated", WAIT_MS, () =>
           succeeds("Cluster/MemberUpdate", { ID, peerURLs: [urls[at]] }),

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Follow } from "../../src/api/gen/methods.ts";
-import { Cluster } from "../support/cluster.ts";
-import { command } from "../support/command-io.ts";
+import { Cluster, restoreFlags } from "../support/cluster.ts";
+import { succeeds } from "../support/command-io.ts";
 import {
   awaitEqual,
   clientOf,
@@ -38,19 +38,10 @@ async function startBoth(stack, { kind = "quorate", members = 1 } = {}) {
   return { east, west, from, to, eastFlags };
 }
 
-async function quorate(...args) {
-  const { code, stderr } = await command(args);
-  assert.equal(code, 0, stderr);
-}
-
 async function save(cluster, name) {
   const file = join(cluster.folder, name);
-  await quorate("snapshot", "save", file, `--endpoints=${cluster.member(0).endpoint}`);
+  await succeeds("snapshot", "save", file, `--endpoints=${cluster.member(0).endpoint}`);
   return file;
-}
-
-async function kill(cluster) {
-  for (const member of cluster.members) await member.stop("SIGKILL");
 }
 
 function restart(cluster) {
@@ -59,11 +50,9 @@ function restart(cluster) {
 
 /** Replaces the data of a stopped cluster with nothing or a snapshot, and starts it. */
 async function recreate(cluster, file = null, ...flags) {
-  const { dataDir, name, peerUrl } = cluster.member(0);
-  rmSync(dataDir, { recursive: true });
-  const names = [`--name=${name}`, `--initial-advertise-peer-urls=${peerUrl}`];
-  const where = [`--data-dir=${dataDir}`, `--initial-cluster=${cluster.initialCluster}`];
-  if (file !== null) await quorate("snapshot", "restore", file, ...names, ...where, ...flags);
+  rmSync(cluster.member(0).dataDir, { recursive: true });
+  const where = restoreFlags(cluster.member(0), cluster.initialCluster);
+  if (file !== null) await succeeds("snapshot", "restore", file, ...where, ...flags);
   restart(cluster);
   await cluster.awaitHealthy();
 }
@@ -83,10 +72,10 @@ describe("a cluster that has taken over", { timeout: 600_000 }, () => {
       await using stack = new AsyncDisposableStack();
       const { east, west, from, to } = await startBoth(stack, { kind });
       // The old primary goes on alone, and drops the history that both have.
-      await kill(west);
+      await west.kill();
       const { revision } = await from.kv.delete("last");
       await from.kv.compact(revision);
-      await kill(east);
+      await east.kill();
       restart(west);
       await promote(to);
       restart(east);
@@ -104,9 +93,9 @@ describe("a cluster that has taken over", { timeout: 600_000 }, () => {
     const { east, west, from, to } = await startBoth(stack);
     for (let at = 0; at < 20; at++) await from.kv.put(`job/${at}`, "waiting");
     await awaitEqual(from, to);
-    await kill(west);
+    await west.kill();
     await from.kv.compact((await from.kv.delete({ prefix: "job/" })).revision);
-    await kill(east);
+    await east.kill();
     restart(west);
     await promote(to);
     restart(east);
@@ -126,9 +115,9 @@ describe("a cluster that has taken over", { timeout: 600_000 }, () => {
   it("spares a cluster that has started empty with the same ID, and has passed the old revision", async () => {
     await using stack = new AsyncDisposableStack();
     const { east, west, from, to } = await startBoth(stack);
-    await kill(east);
+    await east.kill();
     await promote(to);
-    await kill(west);
+    await west.kill();
     await recreate(east);
     for (const key of ["last", "first", "a", "b"]) await from.kv.put(key, "in both");
     restart(west);
@@ -142,7 +131,7 @@ describe("a cluster that has taken over", { timeout: 600_000 }, () => {
   it("is the only one to be frozen if the old site is seeded from it, and promoted", async () => {
     await using stack = new AsyncDisposableStack();
     const { east, west, from, to, eastFlags } = await startBoth(stack);
-    await kill(east);
+    await east.kill();
     await promote(to);
     eastFlags.push(followFlag(west));
     await recreate(east, await save(west, "seed.db"), "--follow=quorate");
@@ -158,7 +147,7 @@ describe("a cluster that knows its standby", { timeout: 300_000 }, () => {
   it("answers no write and no linearizable read at any member if it was replaced while it was down", async () => {
     await using stack = new AsyncDisposableStack();
     const { east, west, to, eastFlags } = await startBoth(stack, { members: 3 });
-    await kill(east);
+    await east.kill();
     await promote(to);
     eastFlags.push(followFlag(west));
     const clients = east.members.map((member) => stack.use(clientOf({ members: [member] })));

@@ -1,7 +1,7 @@
 // @always
 /** Of the clusters that share a history, one takes writes, and the clients of the others find that out. */
 import assert from "node:assert/strict";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { minRevisionAt } from "../../src/api/bump-revision.ts";
@@ -22,8 +22,8 @@ import {
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../support/command-io.ts";
-import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
-import { STABLE } from "../support/members.ts";
+import { harmLog, withLogFaults } from "../support/faults.ts";
+import { STABLE, withMembers, withSlowableMembers } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 const ONE = { product: "quorate", members: 1, flags: STABLE } as const;
@@ -64,7 +64,7 @@ async function metric(cluster, name, labels = {}) {
  * `from` takes writes, and `to` reads from the cluster.
  */
 async function slowDown(cluster, ms, from, to) {
-  slowDisk(cluster.member(0), ms);
+  const bout = harmLog(cluster.member(0), ms);
   await until("the log's thread writes", WAIT_MS, async () => {
     await from.kv.delete("no key".repeat(1_000));
     await to.kv.get("k");
@@ -72,6 +72,7 @@ async function slowDown(cluster, ms, from, to) {
     const countUpTo = (le) => samples.find(({ labels }) => labels.get("le") === le).value;
     return countUpTo("+Inf") > countUpTo("0.256");
   });
+  return bout;
 }
 
 /** Opens a watch. `ended` resolves with its error. */
@@ -144,14 +145,14 @@ describe("a standby", { timeout: 300_000 }, () => {
       const [root, ann] = ["root", "ann"].map((name) => asUser(stack, east, name, "secret"));
       for (const client of [root, ann]) await client.kv.put("k", "logged in");
       // The alarm passes the check before its proposal, since the revocation is not applied yet.
-      await slowDown(east, 1_500, root, root);
+      const slow = await slowDown(east, 1_500, root, root);
       const revoking = root.auth.revokeRole("ann", "root");
       await until("the revocation is proposed", WAIT_MS, async () => {
         return (await metric(east, "etcd_server_proposals_pending")) !== 0;
       });
       const raising = ann.call(Maintenance.alarm, NOSPACE, "write");
       await Promise.all([assert.rejects(raising, /permission denied/), revoking]);
-      slowDisk(east.member(0), 0);
+      slow.end();
       await root.kv.put("k", "after");
       const there = asUser(stack, west, "root", "secret");
       await switchTo(there);
@@ -160,17 +161,16 @@ describe("a standby", { timeout: 300_000 }, () => {
   });
 
   it("does not take over if it has dropped a write since the last comparison", async () => {
-    await withSlowableMembers(1, STABLE, async (full) => {
+    await withMembers(1, [], async (full) => {
       await using stack = new AsyncDisposableStack();
       // The seed comes from the wrong cluster, which differs only by an alarm.
       const [east, from] = own(stack, await Cluster.start(ONE));
       await stack.use(clientOf(full)).call(Maintenance.alarm, NOSPACE, "write");
       for (let entry = 0; entry < 10; entry++) await from.maintenance.alarms();
-      const cluster = await Cluster.prepare({ ...ONE, flags: [...STABLE, followFlag(east)] });
+      const flags = [...STABLE, followFlag(east)];
+      const cluster = await Cluster.prepare({ ...ONE, flags, command: withLogFaults() });
       const [west, to] = own(stack, await startStandby(full, { kind: "quorate", cluster }));
-      const comparisons = () =>
-        readFileSync(west.member(0).logFile, "utf8").split("data matches the followed cluster")
-          .length - 1;
+      const comparisons = () => west.member(0).timesLogged("data matches the followed cluster");
       await until("the data are equal", WAIT_MS, () => comparisons() === 1);
       // The write comes between the switch's first comparison and its freeze.
       await slowDown(west, 300, from, to);

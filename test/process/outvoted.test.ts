@@ -12,7 +12,14 @@ import { Client, compare, op } from "../../src/client/client.ts";
 import { type Fields, findLeader, MemberClient } from "../support/client.ts";
 import { type Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { divert } from "../support/damage.ts";
-import { awaitCaughtUp, idOf, moveLeaderTo, withClient, withMembers } from "../support/members.ts";
+import {
+  ask,
+  awaitCaughtUp,
+  idOf,
+  moveLeaderTo,
+  withClient,
+  withMembers,
+} from "../support/members.ts";
 import { run, until } from "../support/tools.ts";
 
 const KEY = Buffer.from("account");
@@ -21,8 +28,6 @@ const [OFTEN, NEVER] = ["--compare-interval=1s", "--compare-interval=0"];
 const WITHHELD = { code: status.UNAVAILABLE, details: OUTVOTED };
 const WAIT_MS = 90_000;
 
-const ask = (member: Member, name: string, request: Fields = {}): Promise<Fields> =>
-  withClient(member, (client) => client.call(name, request));
 const put = (member: Member, key: string, value: string): Promise<Fields> =>
   ask(member, "KV/Put", { key: Buffer.from(key), value: Buffer.from(value) });
 const read = async (member: Member): Promise<string> => {

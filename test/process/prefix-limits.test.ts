@@ -8,7 +8,7 @@ import { startStandby } from "../support/following.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, STABLE, withMembers } from "../support/members.ts";
+import { awaitLeader, leaderFirst, STABLE, withMembers } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 const FLAGS = [...STABLE, "--prefix-limits=/jobs/=40KiB,/jobs/small/=1KiB"];
@@ -91,9 +91,7 @@ describe("a prefix at its size limit", () => {
       const { id: lease } = await client.leases.grant(600);
       for (let at = 0; at < 10; at++) await client.kv.put(`/jobs/${at}`, VALUE, { lease });
       const before = await usedRatio(member);
-      await member.stop("SIGTERM");
-      cluster.restart(member);
-      await member.awaitHealthy();
+      await cluster.bounce(member);
       await until("it is counted", 30_000, async () => (await usedRatio(member)) === before);
       await assert.rejects(client.kv.put("/jobs/new", ""), NO_SPACE);
       await client.leases.revoke(lease);
@@ -119,8 +117,7 @@ describe("a prefix at its size limit", () => {
   it("judges a write by the latest state, on a member that has not seen it yet", async () => {
     const options = { product: "quorate", members: 3, flags: FLAGS } as const;
     await Sickness.use(options, async (sickness, cluster) => {
-      const leader = await awaitLeader(cluster);
-      const follower = cluster.members.find((member) => member !== leader) as Member;
+      const [leader, follower] = await leaderFirst(cluster);
       await using current = clientOf(leader);
       await using lagging = clientOf(follower);
       await fill(lagging);

@@ -11,8 +11,7 @@ import { Cluster } from "../support/cluster.ts";
 import { clientOf, startStandby } from "../support/following.ts";
 import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { signalTo } from "../support/library-clients.ts";
-import { STABLE, withClient } from "../support/members.ts";
+import { ask, STABLE } from "../support/members.ts";
 
 const PUTS = 2_000;
 const VALUE = Buffer.alloc(1_000);
@@ -52,9 +51,7 @@ describe("read replicas", { timeout: 300_000 }, () => {
   const isReady = async ({ clientUrl }) => (await fetch(`${clientUrl}/readyz`)).status === 200;
   /** Without the client library, which would try again. */
   const range = (member, serializable) =>
-    withClient(member, (client) =>
-      client.call("KV/Range", { key: Buffer.from("k"), serializable }, 20_000),
-    );
+    ask(member, "KV/Range", { key: Buffer.from("k"), serializable }, 20_000);
 
   it("answer linearizable reads with everything that the source has acknowledged", async () => {
     for (let at = 0; at < 50; at++) {
@@ -101,7 +98,7 @@ describe("read replicas", { timeout: 300_000 }, () => {
       (await Promise.all(replicas.members.map(isReady))).every(Boolean),
     );
     await using mirror = await readers[0].mirror("k", { timeoutMs: 60_000 });
-    signalTo(source.member(0), "SIGSTOP");
+    source.member(0).signal("SIGSTOP");
     try {
       await range(member, true);
       const unreachable = { code: status.UNAVAILABLE, details: FOLLOW_ERRORS.unreachable.text };
@@ -118,7 +115,7 @@ describe("read replicas", { timeout: 300_000 }, () => {
       const cutOff = (await scrape(member.clientUrl)).get("quorate_follow_cut_off");
       assert.equal(cutOff.samples[0].value, 0, "old data is no sign of a takeover");
     } finally {
-      signalTo(source.member(0), "SIGCONT");
+      source.member(0).signal("SIGCONT");
     }
     await until("all answer again", 60_000, async () =>
       (await Promise.all(replicas.members.map(isReady))).every(Boolean),

@@ -7,10 +7,11 @@ import type { Cluster, Member } from "../support/cluster.ts";
 import { recordTiming } from "../support/timings.ts";
 import { until } from "../support/tools.ts";
 import {
+  ask,
   awaitLeader,
   changeMembers,
+  idOf,
   statusFields,
-  withClient,
   withMembers,
 } from "../support/members.ts";
 
@@ -19,11 +20,6 @@ const ELECTION_MS = 2_000;
 const SLOW_ELECTIONS = [`--election-timeout=${ELECTION_MS}`];
 const REJECTED = /re-configuration failed due to not enough started members/;
 const ENDED = /"reason":"the member has been removed from the cluster"/;
-
-async function idOf(member: Member): Promise<string> {
-  const header = (await statusFields(member))["header"] as Fields;
-  return String(header["memberId"]);
-}
 
 async function remove(via: Member, id: string): Promise<number> {
   const answer = await changeMembers(via, "MemberRemove", { ID: id });
@@ -110,21 +106,20 @@ describe("a member that is removed", () => {
       assert.equal((await awaitLeader(cluster, follower)).name, leader.name);
       assert.equal(await remove(other, await idOf(other)), 1);
       await awaitEnd(other);
-      await withClient(leader, (client) => client.call("KV/Put", { key: Buffer.from("k") }));
+      await ask(leader, "KV/Put", { key: Buffer.from("k") });
     });
   });
 
   it("is not needed by the last one, which is killed right after its end", async () => {
     await withMembers(2, [], async (cluster) => {
       const leader = await awaitLeader(cluster);
-      const [removed] = cluster.members.filter((member) => member !== leader);
-      assert.ok(removed !== undefined);
+      const removed = cluster.members.find((member) => member !== leader) ?? assert.fail();
       assert.equal(await remove(leader, await idOf(removed)), 1);
       await awaitEnd(removed);
       await leader.stop("SIGKILL");
       cluster.restart(leader);
       await until("the last one serves", 60_000, () =>
-        withClient(leader, (client) => client.call("KV/Put", { key: Buffer.from("k") }))
+        ask(leader, "KV/Put", { key: Buffer.from("k") })
           .then(() => true)
           .catch(() => false),
       );
@@ -140,7 +135,7 @@ describe("a member that is removed", () => {
       assert.equal(await remove(leader, id), 2);
       cluster.restart(away);
       await awaitEnd(away);
-      await withClient(leader, (client) => client.call("KV/Put", { key: Buffer.from("k") }));
+      await ask(leader, "KV/Put", { key: Buffer.from("k") });
     });
   });
 
@@ -149,7 +144,7 @@ describe("a member that is removed", () => {
       const only = cluster.member(0);
       const id = await idOf(only);
       await assert.rejects(remove(only, id), REJECTED);
-      await withClient(only, (client) => client.call("KV/Put", { key: Buffer.from("k") }));
+      await ask(only, "KV/Put", { key: Buffer.from("k") });
     });
   });
 });

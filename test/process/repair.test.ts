@@ -5,7 +5,7 @@ import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
-import { hashes } from "../support/client.ts";
+import { assertSameData } from "../support/checker.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { firstValueFile, flip, largestTable, storeOf } from "../support/damage.ts";
@@ -13,6 +13,7 @@ import {
   awaitCaughtUp,
   awaitLeader,
   changeMembers,
+  leaderFirst,
   putMany,
   readAll,
   STABLE,
@@ -25,9 +26,7 @@ async function awaitRebuilt(
   member: Member,
   written: ReadonlyMap<string, string>,
 ) {
-  await until("the member is rebuilt", 30_000, () =>
-    member.hasLogged("rebuilt this member from its peers"),
-  );
+  await member.awaitLogged("rebuilt this member from its peers");
   await awaitWhole(cluster, member, written);
 }
 
@@ -35,7 +34,7 @@ async function awaitWhole(cluster: Cluster, member: Member, written: ReadonlyMap
   await member.awaitHealthy();
   await awaitCaughtUp(member, await awaitLeader(cluster));
   assert.deepEqual(await withClient(member, readAll), written);
-  assert.equal(new Set(await hashes(cluster.members.map(({ endpoint }) => endpoint))).size, 1);
+  await assertSameData(cluster.members);
 }
 
 /** Waits until the values have left the member's memory. A defragmentation commits and flushes them. */
@@ -118,9 +117,7 @@ describe("a damaged member", () => {
 
   it("with a log that lost acknowledged entries is suspended until it has caught up", async () => {
     await withMembers(3, [...STABLE, "--corruption-repair"], async (cluster) => {
-      const leader = await awaitLeader(cluster);
-      const member = cluster.members.find((each) => each !== leader);
-      assert.ok(member !== undefined);
+      const [leader, member] = await leaderFirst(cluster);
       const written = await withClient(leader, (client) => putMany(client, "k", 100, 200));
       await awaitCaughtUp(member, leader);
       await member.stop("SIGKILL");
@@ -131,9 +128,7 @@ describe("a damaged member", () => {
       const last = bytes.findLastIndex((byte) => byte !== 0);
       writeFileSync(path, bytes.fill(0, Math.min(end, Math.floor(last / 4096 - 5) * 4096)));
       cluster.restart(member);
-      await until("the member is suspended, and votes again", 30_000, () =>
-        member.hasLogged(/suspended the vote[^]*votes again/),
-      );
+      await member.awaitLogged(/suspended the vote[^]*votes again/);
       await awaitWhole(cluster, member, written);
     });
   });

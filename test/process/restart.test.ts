@@ -2,36 +2,21 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Fields } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, statusFields, withClient, withMembers } from "../support/members.ts";
+import { ask, leaderFirst, revisionOf, statusFields, withMembers } from "../support/members.ts";
 
 const KEY = Buffer.from("key");
 const TIMEOUT_MS = 30_000;
 /** Several times as long as a member waits before it saves its commit index. */
 const IDLE_MS = 2_000;
 
-async function revisionOf(
-  member: Member,
-  method: string,
-  request: Fields,
-  timeoutMs: number,
-): Promise<number> {
-  const { header } = await withClient(member, (client) => client.call(method, request, timeoutMs));
-  return Number((header as Fields)["revision"]);
-}
-
 function put(member: Member, timeoutMs = TIMEOUT_MS): Promise<number> {
-  return revisionOf(member, "KV/Put", { key: KEY, value: KEY }, timeoutMs);
+  return ask(member, "KV/Put", { key: KEY, value: KEY }, timeoutMs).then(revisionOf);
 }
 
 function read(member: Member, timeoutMs = TIMEOUT_MS): Promise<number> {
-  return revisionOf(member, "KV/Range", { key: KEY, serializable: true }, timeoutMs);
-}
-
-async function kill(members: readonly Member[]): Promise<void> {
-  await Promise.all(members.map((member) => member.stop("SIGKILL")));
+  return ask(member, "KV/Range", { key: KEY, serializable: true }, timeoutMs).then(revisionOf);
 }
 
 async function restart(cluster: Cluster, member: Member): Promise<void> {
@@ -46,14 +31,14 @@ describe("a member that restarts without a quorum", () => {
     await withMembers(3, [], async (cluster) => {
       const member = cluster.member(0);
       const acknowledged = await put(member);
-      await kill(cluster.members);
+      await cluster.kill();
       const assertNotOlder = async (): Promise<void> =>
         assert.equal(await read(member, 500).catch(() => acknowledged), acknowledged);
 
       await restart(cluster, member);
       await assertNotOlder();
       assert.equal((await fetch(`http://${member.endpoint}/livez`)).status, 200);
-      await withClient(member, (client) => client.call("Cluster/MemberList", {}, TIMEOUT_MS));
+      await ask(member, "Cluster/MemberList", {}, TIMEOUT_MS);
       // A shutdown does not make up for the crash.
       await member.stop("SIGTERM");
       await restart(cluster, member);
@@ -66,20 +51,17 @@ describe("a member that restarts without a quorum", () => {
 
   it("serves serializable reads after an idle crash, and after a shutdown with uncommitted entries", async () => {
     await withMembers(3, [], async (cluster) => {
-      const leader = await awaitLeader(cluster);
-      const followers = cluster.members.filter((member) => member !== leader);
-      const [follower] = followers;
-      assert.ok(follower !== undefined);
+      const [leader, follower, other] = await leaderFirst(cluster);
       const acknowledged = await put(follower);
       await sleep(IDLE_MS);
-      await kill(followers);
+      await Promise.all([follower, other].map((member) => member.stop("SIGKILL")));
       await assert.rejects(put(leader, 500));
       await leader.stop("SIGTERM");
 
       for (const member of [leader, follower]) {
         await restart(cluster, member);
         assert.equal(await read(member), acknowledged);
-        await kill([member]);
+        await member.stop("SIGKILL");
       }
     });
   });

@@ -2,10 +2,11 @@
 /** Commands that build a store name the disk that is too small for it, in one line. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readdirSync, statfsSync, writeFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { commandOf } from "../support/cluster.ts";
+import { fillDisk } from "../support/faults.ts";
 import { clientOf } from "../support/following.ts";
 import { withMembers } from "../support/members.ts";
 import { mountSmall } from "../support/small-disk.ts";
@@ -56,8 +57,7 @@ it("snapshot restore, snapshot extract, and revert name the full disk", async (c
       using larger = mountSmall(64) as typeof disk;
       const dataDir = `--data-dir=${larger.path}/data`;
       assert.equal((await quorate([...restore, dataDir])).code, 0);
-      const { bavail, bsize } = statfsSync(larger.path);
-      writeFileSync(join(larger.path, "ballast"), Buffer.alloc(bavail * bsize - 6_000_000));
+      fillDisk(larger.path, 6_000_000);
       await assertNames(larger.path, ["revert", dataDir]);
     });
   });

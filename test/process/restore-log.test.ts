@@ -9,7 +9,7 @@ import { encodeSegment, UNKNOWN_HASH } from "../../src/archive/segment.ts";
 import { segmentName } from "../../src/archive/segment-names.ts";
 import type { Index } from "../../src/raft/types.ts";
 import { MemberClient } from "../support/client.ts";
-import { Cluster, type Member } from "../support/cluster.ts";
+import { Cluster, type Member, restoreFlags } from "../support/cluster.ts";
 import { command } from "../support/command-io.ts";
 import { putMany, STABLE, readAll, withClient, withMembers } from "../support/members.ts";
 
@@ -56,10 +56,7 @@ describe("a cluster that was restored with the archived log", () => {
             "restore",
             file,
             `--log=${log}`,
-            `--data-dir=${member.dataDir}`,
-            `--name=${member.name}`,
-            `--initial-cluster=${next.initialCluster}`,
-            `--initial-advertise-peer-urls=${member.peerUrl}`,
+            ...restoreFlags(member, next.initialCluster),
             "--keep-revision",
           ]);
           assert.equal(code, 0, stderr);

@@ -15,6 +15,7 @@ import { type Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { divert, storeOf } from "../support/damage.ts";
 import { run, succeed, until } from "../support/tools.ts";
 import {
+  ask,
   awaitCaughtUp,
   idOf,
   moveLeaderTo,
@@ -22,7 +23,6 @@ import {
   withClient,
   withMembers,
 } from "../support/members.ts";
-import { restart } from "./wrong-disks.ts";
 
 const QUORATE = commandOf("quorate");
 const REPAIR = "--corruption-repair";
@@ -31,8 +31,6 @@ const KEY = Buffer.from("account");
 const [RIGHT, WRONG] = ["1000", "1001"];
 const [ACTIVATE, DEACTIVATE, CORRUPT] = [1, 2, 2];
 
-const ask = (member: Member, name: string, request: Fields = {}): Promise<Fields> =>
-  withClient(member, (client) => client.call(name, request));
 const put = (member: Member, key: string, value: string): Promise<Fields> =>
   ask(member, "KV/Put", { key: Buffer.from(key), value: Buffer.from(value) });
 const kept = ({ dataDir }: Member): string[] =>
@@ -59,7 +57,7 @@ async function makeOdd(cluster: Cluster, member: Member, ...flags: string[]): Pr
 async function damageAndRestart(cluster: Cluster, member: Member): Promise<void> {
   await member.stop("SIGTERM");
   writeFileSync(join(storeOf(member.dataDir), "CURRENT"), "\0\0\0\0");
-  await restart(cluster, member);
+  await cluster.bounce(member);
 }
 
 /** Returns the commands that `doctor` prints for the copy whose path ends with `name`. */
@@ -107,7 +105,7 @@ describe("a member that has copied another one", () => {
       right.start(cluster.initialCluster, "new", [REPAIR, "--corrupt-check-time=1s"]);
       await right.awaitHealthy();
       await moveLeaderTo(cluster, right);
-      await until("a split", 30_000, () => right.hasLogged("quorate ctl move-leader"));
+      await right.awaitLogged("quorate ctl move-leader");
       assert.equal(await valueAt(right), RIGHT);
       // A leader of 0.4.0 would count the copy.
       const identityOf = ({ dataDir }: Member) => new DataDir(dataDir, null).readIdentity();
@@ -142,7 +140,7 @@ describe("a store", () => {
       await put(leader, "late", "unflushed");
       await divert(odd.dataDir, "account");
       cluster.restart(odd);
-      await until("a rebuild", 60_000, () => odd.hasLogged("rebuilt this member"));
+      await odd.awaitLogged("rebuilt this member", 60_000);
       await odd.awaitHealthy();
       await damageAndRestart(cluster, odd);
       assert.deepEqual(kept(odd), ["kept-store.1"]);
@@ -159,7 +157,7 @@ describe("a store", () => {
       await until("it stops", 60_000, () => !odd.running);
       assert.match(odd.logTail(), /enlarge the disk, .* run: rm -r \S+kept-store\.1/);
       rmSync(filler);
-      await restart(cluster, odd);
+      await cluster.bounce(odd);
 
       const restored = await restoreAndDelete(odd, "kept-store.1");
       assert.match(restored, new RegExp(`${WRONG}[^]*unflushed`));

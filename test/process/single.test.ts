@@ -2,7 +2,7 @@
 /** A single member as a process, and how the program ends with invalid flags or directories. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
@@ -10,7 +10,8 @@ import { describe, it } from "node:test";
 import { type Fields, MemberClient } from "../support/client.ts";
 import { commandOf, freePorts, type Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { putMany, readAll, withClient, withMembers } from "../support/members.ts";
+import { ask, putMany, readAll, withClient, withMembers } from "../support/members.ts";
+import { scratch } from "../support/fixtures/offline.ts";
 
 interface Ended {
   readonly code: number | null;
@@ -28,12 +29,6 @@ function runMain(args: readonly string[], environment: Record<string, string> = 
     env: { PATH: process.env["PATH"] ?? "", ...environment },
   });
   return { code: status, stdout, stderr };
-}
-
-/** A new directory, deleted when the scope ends. */
-function scratch(): { readonly path: string } & Disposable {
-  const path = mkdtempSync(join(tmpdir(), "quorate-process-"));
-  return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) };
 }
 
 /** The name, URLs and directory of a member as flags. */
@@ -105,8 +100,7 @@ describe("a member's process", () => {
       written.set("leased", "");
       client.close();
       await member.stop("SIGKILL");
-      cluster.restart(member);
-      await member.awaitHealthy();
+      await cluster.bounce(member);
       await withClient(member, async (again) => {
         assert.deepEqual(await readAll(again), written);
         const lease = { ID: "77", keys: true };
@@ -155,7 +149,7 @@ describe("a member's process", () => {
       assert.equal((await get("/readyz/linearizable_read"))[0], 200);
       assert.equal((await get("/livez/data_corruption"))[0], 404);
       const raise = (action: number, alarm: number): Promise<unknown> =>
-        withClient(member, (client) => client.call("Maintenance/Alarm", { action, alarm }));
+        ask(member, "Maintenance/Alarm", { action, alarm });
       await raise(1, 1);
       assert.deepEqual(await get("/health"), [503, '{"health":"false","reason":"ALARM NOSPACE"}']);
       assert.equal((await get("/health?exclude=NOSPACE"))[0], 200);
@@ -181,7 +175,7 @@ describe("a member's process", () => {
       ]);
       assert.equal(second.code, 1);
       assert.match(second.stderr, /is in use by another process/);
-      await withClient(member, (of) => of.call("KV/Put", { key: Buffer.from("k") }));
+      await ask(member, "KV/Put", { key: Buffer.from("k") });
     });
   });
 });
@@ -264,8 +258,7 @@ describe("the program", () => {
       rmSync(join(member.dataDir, "member"), { recursive: true });
       mkdirSync(join(member.dataDir, "member", "store.0"), { recursive: true });
       writeFileSync(join(member.dataDir, "member", "IDENTITY.new"), "{");
-      cluster.restart(member);
-      await member.awaitHealthy();
+      await cluster.bounce(member);
     });
   });
 

@@ -1,10 +1,10 @@
 /** Slow requests in the log and in the metrics of a member. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 
 import type { MemberClient } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
+import { pause } from "../support/faults.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
 import { awaitLeader, withClient, withMembers } from "../support/members.ts";
@@ -18,7 +18,8 @@ const SECRET_VALUE = "secret-value";
 type Event = Readonly<Record<string, unknown>>;
 
 function events(member: Member, message: string): Event[] {
-  return readFileSync(member.logFile, "utf8")
+  return member
+    .log()
     .split("\n")
     .filter((line) => line.startsWith("{"))
     .map((line) => JSON.parse(line) as Event)
@@ -37,12 +38,9 @@ async function whileOthersStall(
   leader: Member,
   body: () => Promise<unknown>,
 ): Promise<void> {
-  const others = cluster.members.filter((member) => member !== leader);
-  for (const { pid } of others) if (pid !== undefined) process.kill(pid, "SIGSTOP");
+  const paused = pause(...cluster.members.filter((member) => member !== leader));
   const work = body();
-  setTimeout(() => {
-    for (const { pid } of others) if (pid !== undefined) process.kill(pid, "SIGCONT");
-  }, STALL_MS);
+  setTimeout(paused.end, STALL_MS);
   await work;
 }
 
@@ -101,7 +99,7 @@ describe("a slow request", () => {
       const slowReads = valueOf(metrics.get("etcd_server_slow_read_indexes_total")) ?? 0;
       assert.ok(slowReads >= 1, "half a second without a quorum is a slow read index");
       for (const member of cluster.members) {
-        assert.doesNotMatch(readFileSync(member.logFile, "utf8"), /secret/);
+        assert.doesNotMatch(member.log(), /secret/);
       }
     });
   });

@@ -15,13 +15,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { type Fields, MemberClient, pauseAfterFirst, statusOf } from "../support/client.ts";
-import { Cluster, commandOf, refusingEndpoint } from "../support/cluster.ts";
+import { Cluster, commandOf, refusingEndpoint, restoreFlags } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { run } from "../support/tools.ts";
 import { SnapshotFile } from "../../node/cli/offline/snapshot-file.ts";
 import { crc32c } from "../../src/base/checksum.ts";
 import { command, type CommandOutcome } from "../support/command-io.ts";
-import { putMany, STABLE, readAll, withClient, withMembers } from "../support/members.ts";
+import { ask, putMany, readAll, STABLE, withClient, withMembers } from "../support/members.ts";
 
 /** Together larger than the buffers of a client that does not read. */
 const KEYS = 300;
@@ -65,7 +65,7 @@ describe("a snapshot of a member", () => {
       const saved = await command(["snapshot", "save", file, `--endpoints=${source.endpoint}`]);
       assert.equal(saved.code, 0, saved.stderr);
       assert.deepEqual(globSync(`${file}*`), [file]);
-      const { hash } = await withClient(source, (client) => client.call("Maintenance/Hash", {}));
+      const { hash } = await ask(source, "Maintenance/Hash");
       assert.equal(hash, await hashOfFile(file), "Hash is that of the saved database");
 
       const next = await Cluster.prepare({ product: "quorate", members: 1, flags: STABLE });
@@ -74,16 +74,12 @@ describe("a snapshot of a member", () => {
         "snapshot",
         "restore",
         file,
-        `--data-dir=${member.dataDir}`,
-        `--name=${member.name}`,
-        `--initial-cluster=${next.initialCluster}`,
-        `--initial-advertise-peer-urls=${member.peerUrl}`,
+        ...restoreFlags(member, next.initialCluster),
         "--keep-revision",
       ]);
       try {
         assert.equal(restored.code, 0, restored.stderr);
-        next.restart(member);
-        await member.awaitHealthy();
+        await next.bounce(member);
         await withClient(member, async (client) => {
           assert.deepEqual(await readAll(client), written);
           await client.call("KV/Put", { key: Buffer.from("after"), value: Buffer.from("x") });

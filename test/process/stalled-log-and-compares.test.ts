@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { CompareTarget } from "../../src/api/gen/kv.ts";
 import { Sickness } from "../support/sickness.ts";
 import { withLibrary } from "../support/library-clients.ts";
-import { statusFields, withClient } from "../support/members.ts";
+import { ask, statusFields, withClient } from "../support/members.ts";
 
 const OPTIONS = { product: "quorate", members: 1 } as const;
 const [key, value] = [Buffer.from("k"), Buffer.alloc(64 * 1024, 7)];
@@ -15,10 +15,8 @@ const [key, value] = [Buffer.from("k"), Buffer.alloc(64 * 1024, 7)];
 /** Begins `request` while reads stall, and returns its result after they have recovered. */
 async function stalled<T>(sickness: Sickness, request: () => Promise<T>): Promise<T> {
   const member = sickness.cluster.member(0);
-  await withClient(member, (client) => client.call("KV/Put", { key, value }, 30_000));
-  await member.stop("SIGTERM");
-  sickness.cluster.restart(member);
-  await member.awaitHealthy();
+  await ask(member, "KV/Put", { key, value }, 30_000);
+  await sickness.cluster.bounce(member);
   const bout = sickness.begin(member, { kind: "reads", ms: Infinity });
   const result = request();
   assert.equal(await Promise.race([result, sleep(500, "held")]), "held");
@@ -44,7 +42,7 @@ it("a member answers while a read-only transaction waits for a compared value", 
   await Sickness.use(OPTIONS, async (sickness, cluster) => {
     const request = { compare: [{ key, target: CompareTarget.value, value }] };
     const { succeeded } = await stalled(sickness, () =>
-      withClient(cluster.member(0), (client) => client.call("KV/Txn", request, 30_000)),
+      ask(cluster.member(0), "KV/Txn", request, 30_000),
     );
     assert.equal(succeeded, true);
   });

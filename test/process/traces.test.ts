@@ -1,7 +1,7 @@
 /** A member with a collector that fails, and the rules for profiles. test/conformance/traces.test.ts reads spans and profiles. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempDisposableSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempDisposableSync, mkdtempSync, rmSync } from "node:fs";
 import { createSecureServer } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
@@ -41,10 +41,6 @@ function tracingTo(collector: string): string[] {
   ];
 }
 
-function logOf({ logFile }: Member): string {
-  return readFileSync(logFile, "utf8");
-}
-
 async function statusOf(url: string, token?: unknown): Promise<number> {
   const headers = typeof token === "string" ? { authorization: token } : {};
   const answer = await fetch(url, { headers });
@@ -63,15 +59,15 @@ describe("a member whose collector", () => {
     using collector = await refusingEndpoint();
     await withMember(tracingTo(collector.endpoint), async (member) => {
       await withClient(member, (client) => putMany(client, "k", 400));
-      await until("the warning", 20_000, () => logOf(member).includes("spans were dropped"));
+      await until("the warning", 20_000, () => member.log().includes("spans were dropped"));
       assert.equal(await statusOf(`${member.clientUrl}/debug/pprof/heap`), 404);
       await using client = new Client({ endpoints: [member.endpoint], ...PATIENT });
       await assert.rejects(client.kv.put("k", "v", { lease: 1n }), /lease not found/);
       const { vitals } = await readEvents(client, { vitalsOnly: true });
       assert.ok((vitals[0]?.traffic.failedCalls ?? 0) > 0);
       await member.stop("SIGTERM");
-      assert.equal(logOf(member).match(/spans were dropped/g)?.length, 1);
-      assert.match(logOf(member), /ECONNREFUSED/);
+      assert.equal(member.log().match(/spans were dropped/g)?.length, 1);
+      assert.match(member.log(), /ECONNREFUSED/);
     });
   });
 
@@ -111,12 +107,12 @@ describe("a member whose collector", () => {
     await withMember(tracingTo(address), async (member) => {
       await withClient(member, (client) => putMany(client, "k", 1_200));
       await until("the warning", 20_000, () =>
-        /does not keep up.*spans were dropped/.test(logOf(member)),
+        /does not keep up.*spans were dropped/.test(member.log()),
       );
       await member.stop("SIGTERM");
       // An export has ten seconds.
       const timeOf = (message: string): number => {
-        const [line = ""] = new RegExp(`.*"${message}".*`).exec(logOf(member)) ?? [];
+        const [line = ""] = new RegExp(`.*"${message}".*`).exec(member.log()) ?? [];
         return new Date((JSON.parse(line) as { ts: string }).ts).getTime();
       };
       assert.ok(timeOf("stopped") - timeOf("stopping") < 8_000);
@@ -155,7 +151,7 @@ describe("profiles", () => {
       assert.equal(await statusOf(`${url}/profile`, ann), 403);
 
       const longest = statusOf(`${url}/profile?seconds=120`, root);
-      await until("the profile has begun", 20_000, () => logOf(member).includes("seconds=120"));
+      await until("the profile has begun", 20_000, () => member.log().includes("seconds=120"));
       assert.equal(await statusOf(`${url}/heap`, root), 429);
       await member.stop("SIGTERM");
       assert.equal(await longest, 200);

@@ -1,18 +1,20 @@
 /** Snapshots between members, while one of them hangs or has a slow disk. */
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readFileSync, watch } from "node:fs";
+import { existsSync, mkdirSync, watch } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import type { Cluster, Member } from "../support/cluster.ts";
+import { harmLog, pause } from "../support/faults.ts";
 import { until } from "../support/tools.ts";
-import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
 import {
   awaitCaughtUp,
   awaitLeader,
+  leaderFirst,
   putMany,
   statusFields,
   withClient,
   withMembers,
+  withSlowableMembers,
 } from "../support/members.ts";
 
 /** A short log, and no needless elections: each new leader begins another snapshot. */
@@ -23,22 +25,6 @@ const FLAGS = [
 ];
 const VALUE_BYTES = 256 * 1024;
 const WAIT_MS = 120_000;
-
-function logged(member: Member, text: string): number {
-  return readFileSync(member.logFile, "utf8").split(text).length - 1;
-}
-
-function signal({ pid }: Member, name: NodeJS.Signals): void {
-  assert.ok(pid !== undefined);
-  process.kill(pid, name);
-}
-
-async function roles(cluster: Cluster): Promise<Record<"leader" | "other" | "behind", Member>> {
-  const leader = await awaitLeader(cluster);
-  const [other, behind] = cluster.members.filter((member) => member !== leader);
-  assert.ok(other !== undefined && behind !== undefined);
-  return { leader, other, behind };
-}
 
 /** Writes 20 MiB: several files of the log, and several times what a sender has in flight. */
 async function fill(member: Member): Promise<void> {
@@ -62,43 +48,43 @@ async function restartForSnapshot(cluster: Cluster, member: Member): Promise<voi
 describe("a snapshot for a member that is behind", () => {
   it("comes from the next leader if its sender hangs", async () => {
     await withMembers(3, FLAGS, async (cluster) => {
-      const { other, behind } = await roles(cluster);
+      const [, other, behind] = await leaderFirst(cluster);
       await behind.stop("SIGKILL");
       await fill(other);
       const leader = await awaitLeader(cluster);
       await restartForSnapshot(cluster, behind);
-      signal(leader, "SIGSTOP");
+      pause(leader);
       await until("the two others take a write", WAIT_MS, () =>
         withClient(behind, (client) => putMany(client, "after", 1)).then(
           () => true,
           () => false,
         ),
       );
-      assert.equal(logged(behind, "another snapshot is being received"), 0);
+      assert.equal(behind.timesLogged("another snapshot is being received"), 0);
     });
   });
 
   it("is installed after a log write that hangs, and replaces only the store in use", async () => {
     await withSlowableMembers(3, FLAGS, async (cluster) => {
-      const { leader, behind } = await roles(cluster);
+      const [leader, , behind] = await leaderFirst(cluster);
       await withClient(leader, (client) => putMany(client, "k", 8, VALUE_BYTES));
       await awaitCaughtUp(behind, leader, WAIT_MS);
       const store = (number: number): string => join(behind.dataDir, "member", `store.${number}`);
       const isUsed = (number: number): boolean => existsSync(store(number));
       const current = [0, 1, 2, 3].findLast(isUsed) ?? 0;
       mkdirSync(store(current + 9)); // stands for a later snapshot that is arriving
-      const accepted = logged(behind, "accepted a snapshot");
+      const accepted = behind.timesLogged("accepted a snapshot");
       const raftTerm = String((await statusFields(leader))["raftTerm"]);
-      slowDisk(behind, "forever");
+      const hang = harmLog(behind, "forever");
       await until("the member accepts a snapshot", WAIT_MS, async () => {
         await withClient(leader, (client) => putMany(client, "more", 8, VALUE_BYTES));
-        return logged(behind, "accepted a snapshot") > accepted;
+        return behind.timesLogged("accepted a snapshot") > accepted;
       });
       await fill(leader); // without the snapshot, the leader would release these entries
-      slowDisk(behind, 0);
+      hang.end();
       await awaitCaughtUp(behind, leader, WAIT_MS);
       if (String((await statusFields(leader))["raftTerm"]) === raftTerm)
-        assert.equal(logged(behind, "accepted a snapshot"), accepted + 1, "one is enough");
+        assert.equal(behind.timesLogged("accepted a snapshot"), accepted + 1, "one is enough");
       await until("the old store is deleted", WAIT_MS, () => !isUsed(current));
       assert.ok(isUsed(current + 9));
     });

@@ -8,7 +8,7 @@ import protobuf from "protobufjs";
 import { Auth, Cluster as Members, KV, Lease, Maintenance } from "../../src/api/gen/methods.ts";
 import { DEPTH_MAX } from "../../src/api/reader.ts";
 import type { Fields, MemberClient } from "../support/client.ts";
-import { type Cluster, commandOf, type Member } from "../support/cluster.ts";
+import { type Cluster, commandOf, type Member, restoreFlags } from "../support/cluster.ts";
 import { run, until } from "../support/tools.ts";
 import { command } from "../support/command-io.ts";
 import { withClient, withMembers } from "../support/members.ts";
@@ -83,9 +83,7 @@ it("what a member accepts is the same after a restart, and after a backup and a 
     await quorate("snapshot", "save", file, `--endpoints=${member.endpoint}`);
     await member.stop("SIGKILL");
     rmSync(member.dataDir, { recursive: true });
-    const place = [`--data-dir=${member.dataDir}`, `--initial-cluster=${cluster.initialCluster}`];
-    const self = [`--name=${member.name}`, `--initial-advertise-peer-urls=${member.peerUrl}`];
-    await quorate("snapshot", "restore", file, ...place, ...self, "--keep-revision");
+    await quorate("snapshot", "restore", file, ...restoreFlags(member), "--keep-revision");
     assert.deepEqual(await restart(cluster, member), before);
 
     assert.equal(refused.filter((text) => /name has more than 32768 bytes/.test(text)).length, 4);

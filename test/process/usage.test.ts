@@ -1,7 +1,6 @@
 /** `quorate ctl usage` and `quorate snapshot usage` with real members. */
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { Usage } from "../../src/api/gen/methods.ts";
@@ -10,17 +9,17 @@ import { usageRequest } from "../../src/api/gen/usage.ts";
 import { Client, op } from "../../src/client/client.ts";
 import type { UsageReport } from "../../src/reports/usage-report.ts";
 import { readUsage } from "../../src/reports/usage.ts";
-import { Cluster, commandOf, type Member } from "../support/cluster.ts";
+import { Cluster, type Member } from "../support/cluster.ts";
 import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../support/command-io.ts";
-import { awaitCaughtUp, awaitLeader, withMembers } from "../support/members.ts";
+import { setClock, withWrongClock } from "../support/faults.ts";
+import { awaitCaughtUp, leaderFirst, withMembers } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
 type Figures = Record<string, [keys: number, live: number, history: number | null]>;
 
 const EVERYTHING = { prefix: "" };
-const WRONG_CLOCK = import.meta.resolve("../support/wrong-clock-preload.ts");
 
 function figuresOf({ rows }: UsageReport): Figures {
   return Object.fromEntries(
@@ -71,12 +70,6 @@ async function prefixBytes(member: Member): Promise<Record<string, number>> {
   );
 }
 
-async function restart(cluster: { restart(member: Member): void }, member: Member): Promise<void> {
-  await member.stop("SIGTERM");
-  cluster.restart(member);
-  await member.awaitHealthy();
-}
-
 describe("usage", { concurrency: true }, () => {
   it("agrees with an exact count after writes, a compaction and restarts, and keeps the growth", async () => {
     await withMembers(1, [], async (cluster) => {
@@ -114,7 +107,7 @@ describe("usage", { concurrency: true }, () => {
       const index = join(member.dataDir, "member", "store.0", "INDEX");
       await until("it has saved its index", 60_000, () => existsSync(index));
 
-      await restart(cluster, member);
+      await cluster.bounce(member);
       const recalled = await readUsage(client, { maxAgeMs: 600_000 });
       assert.deepEqual(figuresOf(recalled), figuresOf(before));
       await put(client, "/new/", 10, 5_000);
@@ -149,17 +142,12 @@ describe("usage", { concurrency: true }, () => {
     });
   });
 
-  it("forecasts from a day's growth, and not from a burst that has ended", async (t) => {
-    const folder = mkdtempSync(join(tmpdir(), "usage-"));
-    t.after(() => rmSync(folder, { recursive: true }));
-    const clock = join(folder, "clock");
-    const [node = "", ...rest] = commandOf("quorate");
-    const shifted = ["env", `CLOCK_FILE=${clock}`, node, `--import=${WRONG_CLOCK}`, ...rest];
+  it("forecasts from a day's growth, and not from a burst that has ended", async () => {
     const flags = [`--quota-backend-bytes=${8 << 20}`];
     const cluster = await Cluster.start({
       product: "quorate",
       members: 1,
-      command: shifted,
+      command: withWrongClock(),
       flags,
     });
     await cluster.use(async () => {
@@ -170,7 +158,7 @@ describe("usage", { concurrency: true }, () => {
       await until("it has counted", 90_000, isCounted, 200);
       await client.kv.put("/burst", Buffer.alloc(1_400_000));
       assert.equal((await readUsage(client)).space?.fullInMs, null);
-      writeFileSync(clock, "86400000");
+      setClock(cluster.member(0), 86_400_000);
       const words = ["ctl", "usage", `--endpoints=${cluster.endpoints}`];
       const trend = /of 8\.0 MiB, and reaches it in \d+d at the rate of the last 24h\.\n$/;
       await until(
@@ -185,8 +173,7 @@ describe("usage", { concurrency: true }, () => {
   it("is exact on a member that has installed a snapshot, also without a quorum", async () => {
     const flags = ["--snapshot-catchup-entries=10", "--wal-segment-bytes=4194304"];
     await withMembers(3, flags, async (cluster) => {
-      const leader = await awaitLeader(cluster);
-      const behind = cluster.members.find((member) => member !== leader) as Member;
+      const [leader, behind] = await leaderFirst(cluster);
       await using client = new Client({ endpoints: [leader.endpoint], ...PATIENT });
       await put(client, "/small/", 50, 10);
       await behind.stop("SIGKILL");

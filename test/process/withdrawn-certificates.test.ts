@@ -1,7 +1,7 @@
 /** Members close the connections of certificates that have lost their trust, and keep serving everyone else. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -83,13 +83,9 @@ class Load {
   }
 }
 
-function countInLog({ logFile }: Member, text: string): number {
-  return readFileSync(logFile, "utf8").split(text).length - 1;
-}
-
 /** Changes the peer files, and waits until every member has loaded them. */
 async function changePeerFiles({ members }: Cluster, change: () => void): Promise<void> {
-  const reloadsOf = (member: Member): number => countInLog(member, '"use":"peer-cert-file"');
+  const reloadsOf = (member: Member): number => member.timesLogged('"use":"peer-cert-file"');
   const before = members.map(reloadsOf);
   change();
   await until("the reloads", WAIT_MS, () =>
@@ -146,7 +142,7 @@ describe("three members whose peer CA is replaced", () => {
           loads.every(({ events, puts }) => events === puts),
         );
         assert.deepEqual(await Promise.all(loads.map((load) => load.term())), terms);
-        for (const member of members) assert.ok(countInLog(member, "no longer trusted") >= 1);
+        for (const member of members) assert.ok(member.timesLogged("no longer trusted") >= 1);
       } finally {
         for (const load of loads) load.close();
       }
@@ -200,7 +196,7 @@ describe("a member whose revocation list gets a client's certificate", () => {
       revoke(pki.client.serial);
       await until("every connection ends", WAIT_MS, () => open.size === 0);
       client.close();
-      await until("the log", WAIT_MS, () => countInLog(member, "closing a TLS connection") >= 4);
+      await until("the log", WAIT_MS, () => member.timesLogged("closing a TLS connection") >= 4);
     });
   });
 });

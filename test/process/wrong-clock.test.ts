@@ -1,43 +1,35 @@
 /** What the commands tell about a member whose wall clock is wrong, or was. */
 import assert from "node:assert/strict";
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { Client } from "../../src/client/client.ts";
 import { byCallersClock } from "../../src/reports/doctor/gather.ts";
 import { readEvents } from "../../src/reports/events.ts";
-import { Cluster, commandOf } from "../support/cluster.ts";
+import { Cluster } from "../support/cluster.ts";
 import { HistoryCommand } from "../support/history.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../support/command-io.ts";
+import { setClock, withWrongClock } from "../support/faults.ts";
 import { STABLE } from "../support/members.ts";
 import { PATIENT } from "../support/patient.ts";
 
-const PRELOAD = new URL("../support/wrong-clock-preload.ts", import.meta.url).href;
 const HOUR_MS = 3_600_000;
 const UNKNOWN = /is unknown: the member's clock was wrong.* Use --revision/;
 
 async function start(t: TestContext) {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-clock-"));
-  const file = join(folder, "clock");
-  const env = ["env", `NODE_OPTIONS=--import=${PRELOAD}`, `CLOCK_FILE=${file}`];
-  const options = { members: 1, flags: STABLE, command: [...env, ...commandOf("quorate")] };
+  const options = { members: 1, flags: STABLE, command: withWrongClock() };
   const cluster = await Cluster.start({ product: "quorate", ...options });
   const client = new Client({ endpoints: [cluster.endpoints], ...PATIENT });
   t.after(async () => {
     client.close();
     await cluster.stop();
-    rmSync(folder, { recursive: true });
   });
   const history = new HistoryCommand(`--endpoints=${cluster.endpoints}`);
   const jumps = async (): Promise<number> =>
     (await readEvents(client, { kinds: ["clockJump"] })).events.length;
   /** Resolves once the member has noticed. */
-  const setClock = async (aheadMs: number): Promise<void> => {
+  const moveClock = async (aheadMs: number): Promise<void> => {
     const before = await jumps();
-    writeFileSync(`${file}.new`, String(aheadMs));
-    renameSync(`${file}.new`, file);
+    setClock(cluster.member(0), aheadMs);
     await until("the clock jumps", 30_000, async () => (await jumps()) > before, 100);
   };
   /** Resolves once the member has noted the time. Until then, it answers with the present one. */
@@ -51,7 +43,7 @@ async function start(t: TestContext) {
     };
     await until("the time is noted", 30_000, isNoted, 100);
   };
-  return { cluster, client, history, file, setClock, put };
+  return { cluster, client, history, moveClock, put };
 }
 
 describe("a member with a right clock", () => {
@@ -67,41 +59,40 @@ describe("a member with a right clock", () => {
 
 describe("a member with a wrong clock", { concurrency: true }, () => {
   it("does not pass off an old version as the present one", async (t) => {
-    const { history, setClock, put } = await start(t);
+    const { history, moveClock, put } = await start(t);
     await put("old");
-    await setClock(3 * HOUR_MS);
+    await moveClock(3 * HOUR_MS);
     await put("new");
-    await setClock(0);
+    await moveClock(0);
     await history.fails(UNKNOWN, "key", `--at=${new Date().toISOString()}`);
   });
 
   it("does not pass off a later write as that of an earlier time", async (t) => {
-    const { history, setClock, put } = await start(t);
+    const { history, moveClock, put } = await start(t);
     await put("good");
     const at = `--at=${new Date().toISOString()}`;
     assert.equal(await history.text("key", at), "good");
-    await setClock(-3 * HOUR_MS);
+    await moveClock(-3 * HOUR_MS);
     await put("bad");
-    await setClock(0);
+    await moveClock(0);
     await history.fails(UNKNOWN, "key", at);
   });
 
   it("tells its recent events although it is behind", async (t) => {
-    const { client, setClock } = await start(t);
-    await setClock(-5 * HOUR_MS);
+    const { client, moveClock } = await start(t);
+    await moveClock(-5 * HOUR_MS);
     const { events } = await readEvents(client, { sinceUnixMs: Date.now() - HOUR_MS });
     assert.ok(events.some(({ kind }) => kind === "clockJump"));
   });
 
   it("notices that the clock was set back while it was down", async (t) => {
-    const { cluster, client, file, setClock } = await start(t);
+    const { cluster, client, moveClock } = await start(t);
     const member = cluster.member(0);
-    await setClock(400 * 24 * HOUR_MS);
+    await moveClock(400 * 24 * HOUR_MS);
     for (let restarts = 0; restarts < 2; restarts++) {
       await member.stop("SIGTERM");
-      rmSync(file, { force: true });
-      cluster.restart(member);
-      await member.awaitHealthy();
+      setClock(member, 0);
+      await cluster.bounce(member);
     }
     const { events, vitals } = await readEvents(client);
     const corrected = byCallersClock(events, vitals);

@@ -5,17 +5,15 @@
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { isMainThread } from "node:worker_threads";
+import { DATA_DIR } from "./preloaded-member.ts";
 
-const FLAG = "--data-dir=";
-const dataDir = process.argv.find((word) => word.startsWith(FLAG))?.slice(FLAG.length);
-
-if (isMainThread && dataDir !== undefined) {
-  const file = `${dataDir}.blocking`;
+if (isMainThread && DATA_DIR !== undefined) {
+  const file = `${DATA_DIR}.blocking`;
   const { appendFileSync, existsSync } = fs;
   for (const name of Object.keys(fs).filter((each) => each.endsWith("Sync"))) {
     const apply = (call: () => unknown, self: unknown, args: unknown[]): unknown => {
       const [path] = args;
-      const isOwn = typeof path === "string" && `${path}/`.startsWith(`${dataDir}/`);
+      const isOwn = typeof path === "string" && `${path}/`.startsWith(`${DATA_DIR}/`);
       if (isOwn && existsSync(file)) appendFileSync(file, `${name} ${path}\n`);
       return Reflect.apply(call, self, args);
     };

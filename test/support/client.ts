@@ -212,25 +212,3 @@ export async function findLeader<T extends { readonly endpoint: string }>(
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }
-
-/** The key history hash of each member, all at the same revision. */
-export async function hashes(endpoints: readonly string[]): Promise<string[]> {
-  const clients = endpoints.map((endpoint) => new MemberClient(endpoint));
-  try {
-    const [first] = clients;
-    if (first === undefined) return [];
-    const answer = await first.call("KV/Range", { key: Buffer.from("x") });
-    const { revision } = answer["header"] as Fields;
-    return await Promise.all(
-      clients.map(async (client) => {
-        await client.call("KV/Range", { key: Buffer.from("x") });
-        const { hash } = (await client.call("Maintenance/HashKV", { revision }, 30_000)) as {
-          hash: number;
-        };
-        return `${hash} at ${String(revision)}`;
-      }),
-    );
-  } finally {
-    for (const client of clients) client.close();
-  }
-}

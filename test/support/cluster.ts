@@ -28,6 +28,30 @@ export function commandOf(product: Product): readonly string[] {
   return override === undefined ? [process.execPath, MAIN] : override.split(/\s+/);
 }
 
+/** A command whose process first imports `module`, as do its threads. */
+export function preloaded(module: string, command = commandOf("quorate")): readonly string[] {
+  const options = `${process.env["NODE_OPTIONS"] ?? ""} --import=${module}`;
+  return ["env", `NODE_OPTIONS=${options}`, ...command];
+}
+
+/** The value of `--initial-cluster` for these members. */
+export function initialClusterOf(members: readonly Member[]): string {
+  return members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
+}
+
+/** The flags with which `snapshot restore`, of Quorate or etcd, writes this member's directory. */
+export function restoreFlags(
+  member: Member,
+  initialCluster = initialClusterOf([member]),
+): string[] {
+  return [
+    `--name=${member.name}`,
+    `--data-dir=${member.dataDir}`,
+    `--initial-cluster=${initialCluster}`,
+    `--initial-advertise-peer-urls=${member.peerUrl}`,
+  ];
+}
+
 /**
  * An election timeout that outlasts the stalls of a busy machine, where a change of leader would fail requests. It costs little
  * time: three members elect their first leader after a quarter of it on average, and replace one whose process has ended at once.
@@ -46,6 +70,8 @@ export interface ClusterOptions {
   readonly flags?: readonly string[];
   /** Further flags of the member with this index. */
   readonly flagsOf?: (at: number) => readonly string[];
+  /** Gives the member with this index an address of its own, with etcd's usual ports. */
+  readonly hostOf?: (at: number) => string;
   /** Enables mutual TLS for clients and peers. */
   readonly tls?: Pki;
   /** Serves HTTP on a separate port. */
@@ -72,10 +98,15 @@ export class Member {
   readonly logFile: string;
   /** Set it to run another build from the next start on. */
   command: readonly string[];
-  readonly #tls: Pki | null;
+  readonly tls: Pki | null;
   /** The client URL, unless HTTP has a port of its own. */
   readonly httpUrl: string;
+  /** How the processes have ended that were neither stopped by the test nor covered by `mayExit`. */
+  readonly unexpectedExits: Exit[] = [];
   #child: ChildProcess | null = null;
+  /** What the newest process has been sent. */
+  #signals = new Set<NodeJS.Signals>();
+  #excuses = 0;
   #exited: Promise<Exit> = Promise.resolve(null);
 
   /** `ports` are for clients, peers, and optionally HTTP. Each is a port on 127.0.0.1, or `host:port`. */
@@ -91,7 +122,7 @@ export class Member {
       typeof port === "number" ? `${scheme}://127.0.0.1:${port}` : `${scheme}://${port}`,
     );
     this.name = name;
-    this.#tls = tls;
+    this.tls = tls;
     this.clientUrl = clientUrl;
     this.peerUrl = peerUrl;
     this.httpUrl = httpUrl;
@@ -119,7 +150,14 @@ export class Member {
 
   /** Does nothing if the member is down. */
   signal(name: NodeJS.Signals): void {
+    this.#signals.add(name);
     this.#child?.kill(name);
+  }
+
+  /** The process may end by itself until the result is disposed of. */
+  mayExit(): Disposable {
+    this.#excuses++;
+    return { [Symbol.dispose]: () => this.#excuses-- };
   }
 
   /** Does not wait until the member serves. `initialCluster` is null for a member that starts from a boot file. */
@@ -146,10 +184,14 @@ export class Member {
     );
     closeSync(log);
     this.#child = child;
+    const signals = (this.#signals = new Set());
     this.#exited = new Promise((resolve) => {
       const gone = (): void => {
         if (this.#child === child) this.#child = null;
-        resolve(child.signalCode ?? child.exitCode);
+        const exit = child.signalCode ?? child.exitCode;
+        const isStopped = signals.has("SIGTERM") || (exit === "SIGKILL" && signals.has(exit));
+        if (!isStopped && this.#excuses === 0) this.unexpectedExits.push(exit);
+        resolve(exit);
       };
       child.on("exit", gone);
       child.on("error", gone);
@@ -160,7 +202,7 @@ export class Member {
   async stop(signal: NodeJS.Signals): Promise<void> {
     const child = this.#child;
     if (child === null) return;
-    child.kill(signal);
+    this.signal(signal);
     const timer = setTimeout(() => {
       console.error(`${this.name} is killed: still running 20 s after ${signal}`);
       child.kill("SIGKILL");
@@ -172,7 +214,7 @@ export class Member {
   async healthy(): Promise<boolean> {
     const url = `${this.httpUrl}/health`;
     try {
-      if (this.#tls !== null) return (await this.#tls.get(url)).body.includes('"true"');
+      if (this.tls !== null) return (await this.tls.get(url)).body.includes('"true"');
       const answer = await fetch(url, { signal: AbortSignal.timeout(5000) });
       return answer.ok && (await answer.text()).includes("true");
     } catch {
@@ -189,13 +231,25 @@ export class Member {
     await until(`${this.name} (${this.command.join(" ")}) is healthy`, timeoutMs, isHealthy, 100);
   }
 
+  /** The output of all of its processes. */
+  log(): string {
+    return readFileSync(this.logFile, "utf8");
+  }
+
   hasLogged(wanted: string | RegExp): boolean {
-    const log = readFileSync(this.logFile, "utf8");
-    return typeof wanted === "string" ? log.includes(wanted) : wanted.test(log);
+    return typeof wanted === "string" ? this.log().includes(wanted) : wanted.test(this.log());
+  }
+
+  timesLogged(text: string): number {
+    return this.log().split(text).length - 1;
+  }
+
+  async awaitLogged(wanted: string | RegExp, timeoutMs = 30_000): Promise<void> {
+    await until(`${this.name} logs "${wanted}"`, timeoutMs, () => this.hasLogged(wanted));
   }
 
   logTail(): string {
-    return readFileSync(this.logFile, "utf8").slice(-4000);
+    return this.log().slice(-4000);
   }
 }
 
@@ -212,7 +266,7 @@ export class Cluster implements AsyncDisposable {
   /** Starts all members, `stabilized`, and waits until each is healthy. */
   static async start(options: ClusterOptions): Promise<Cluster> {
     const cluster = await Cluster.prepare(stabilized(options));
-    for (const member of cluster.members) cluster.#begin(member);
+    for (const member of cluster.members) cluster.restart(member);
     try {
       await cluster.awaitHealthy();
     } catch (thrown) {
@@ -224,21 +278,26 @@ export class Cluster implements AsyncDisposable {
 
   /** Chooses directories and ports, but starts no member. Call `restart` once the directories are filled. */
   static async prepare(options: ClusterOptions): Promise<Cluster> {
-    return new Cluster(options, await freePorts(options.members * portsEach(options)));
+    const ports: (number | string)[][] = [];
+    for (let at = 0; at < options.members; at++) {
+      const host = options.hostOf?.(at);
+      if (host !== undefined) ports.push([`${host}:2379`, `${host}:2380`]);
+      else ports.push(await freePorts(options.httpApart === true ? 3 : 2));
+    }
+    return new Cluster(options, ports);
   }
 
-  private constructor(options: ClusterOptions, ports: readonly number[]) {
+  private constructor(options: ClusterOptions, ports: readonly (readonly (number | string)[])[]) {
     this.product = options.product;
     this.folder = mkdtempSync(join(options.parent ?? tmpdir(), `conformance-${options.product}-`));
     this.#flagsOf = options.flagsOf ?? (() => []);
     this.tls = options.tls ?? null;
     this.#flags = [...(options.flags ?? []), ...(this.tls?.flags ?? [])];
     this.#command = options.command ?? commandOf(options.product);
-    this.members = Array.from({ length: options.members }, (_, at) => {
-      const own = ports.slice(at * portsEach(options), (at + 1) * portsEach(options));
-      return new Member(`m${at}`, this.folder, own, this.#command, this.tls);
-    });
-    this.#initial = this.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
+    this.members = ports.map(
+      (own, at) => new Member(`m${at}`, this.folder, own, this.#command, this.tls),
+    );
+    this.#initial = initialClusterOf(this.members);
   }
 
   /** The value of `--initial-cluster`. */
@@ -260,14 +319,17 @@ export class Cluster implements AsyncDisposable {
     await Promise.all(this.members.map((member) => member.awaitHealthy(timeoutMs)));
   }
 
-  #begin(member: Member): void {
+  /** Starts one of the initial members on the data that it has. `flags` override the others, for this start only. */
+  restart(member: Member, ...flags: readonly string[]): void {
     const own = this.#flagsOf(this.members.indexOf(member));
-    member.start(this.#initial, "new", [...this.#flags, ...own]);
+    member.start(this.#initial, "new", [...this.#flags, ...own, ...flags]);
   }
 
-  /** Starts one of the initial members on the data that it has. */
-  restart(member: Member): void {
-    this.#begin(member);
+  /** Shuts the member down if it runs, restarts it, and waits until it is healthy. */
+  async bounce(member: Member, ...flags: readonly string[]): Promise<void> {
+    await member.stop("SIGTERM");
+    this.restart(member, ...flags);
+    await member.awaitHealthy(120_000);
   }
 
   /** A further member. Add it to the cluster, then start it with `join`. */
@@ -281,16 +343,16 @@ export class Cluster implements AsyncDisposable {
 
   /** Starts a member from `prepareMember`, after the cluster has added it. */
   join(member: Member): void {
-    const initial = this.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
-    member.start(initial, "existing", this.#flags);
+    member.start(initialClusterOf(this.members), "existing", this.#flags);
   }
 
   /** Stops the cluster after `body`. Keeps data and logs if `body` throws. */
-  async use(body: (cluster: Cluster) => Promise<void>): Promise<void> {
+  async use<T>(body: (cluster: Cluster) => Promise<T>): Promise<T> {
     let keep = true;
     try {
-      await body(this);
+      const result = await body(this);
       keep = false;
+      return result;
     } finally {
       await this.stop({ keep });
     }
@@ -300,17 +362,17 @@ export class Cluster implements AsyncDisposable {
     await this.stop();
   }
 
+  async kill(): Promise<void> {
+    await Promise.all(this.members.map((member) => member.stop("SIGKILL")));
+  }
+
   /** Kills all members and deletes their files. With `keep`, prints the folder of the files instead. */
   async stop(options: { readonly keep?: boolean } = {}): Promise<void> {
-    await Promise.all(this.members.map((member) => member.stop("SIGKILL")));
+    await this.kill();
     if (options.keep === true)
       console.error(`${this.product}: data and logs are kept in ${this.folder}`);
     else rmSync(this.folder, { recursive: true, force: true });
   }
-}
-
-function portsEach({ httpApart }: ClusterOptions): number {
-  return httpApart === true ? 3 : 2;
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Runs a command in this process and collects its output. */
+import assert from "node:assert/strict";
 import { PassThrough, Readable } from "node:stream";
 import { type CommandIo } from "../../node/cli/base/command-io.ts";
 import { runCommand } from "../../node/cli/commands.ts";
@@ -37,4 +38,11 @@ export async function command(
   });
   await new Promise((resolve) => setImmediate(resolve));
   return { code, stdout: out, stderr: err };
+}
+
+/** Resolves with the output of a command that must exit with 0. */
+export async function succeeds(...args: readonly string[]): Promise<string> {
+  const { code, stdout, stderr } = await command(args);
+  assert.equal(code, 0, stderr);
+  return stdout;
 }

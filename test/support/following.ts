@@ -4,8 +4,8 @@ import { join } from "node:path";
 import type { FollowStatusResponse, FollowSwitchResponse } from "../../src/api/gen/follow.ts";
 import { Follow } from "../../src/api/gen/methods.ts";
 import { Client } from "../../src/client/client.ts";
-import { command } from "./command-io.ts";
-import { Cluster, stabilized } from "./cluster.ts";
+import { succeeds } from "./command-io.ts";
+import { Cluster, restoreFlags, stabilized } from "./cluster.ts";
 import { until } from "./tools.ts";
 
 export interface StandbyOptions {
@@ -13,7 +13,7 @@ export interface StandbyOptions {
   /** What the source is taken for: a Quorate can be followed as an etcd, too. Null for a cluster that does not follow it. */
   readonly kind?: "etcd" | "quorate" | null;
   readonly flags?: readonly string[];
-  /** A prepared cluster, if the caller has to know its addresses before. `members` and `flags` are not used then. */
+  /** A prepared cluster, if the caller has to know its addresses before. `flags` then hold for its first start only. */
   readonly cluster?: Cluster;
   /** Runs between the snapshot and the start of the members. */
   readonly meanwhile?: () => Promise<void>;
@@ -37,13 +37,10 @@ export async function startStandby(
         "restore",
         file,
         kind === null ? "--keep-revision" : `--follow=${kind}`,
-        `--data-dir=${member.dataDir}`,
-        `--name=${member.name}`,
-        `--initial-cluster=${standby.initialCluster}`,
-        `--initial-advertise-peer-urls=${member.peerUrl}`,
+        ...restoreFlags(member, standby.initialCluster),
       );
     }
-    for (const member of standby.members) standby.restart(member);
+    for (const member of standby.members) standby.restart(member, ...flags);
     await standby.awaitHealthy();
     return standby;
   } catch (thrown) {
@@ -52,14 +49,33 @@ export async function startStandby(
   }
 }
 
+interface Pair {
+  readonly source: Cluster;
+  readonly standby: Cluster;
+  /** The clients of the two. */
+  readonly from: Client;
+  readonly to: Client;
+}
+
+/** Starts a standby of `source`, with the options that `fill` returns. Stops both after `body`, as `Cluster.use` does. */
+export async function withStandby(
+  source: Cluster,
+  fill: (from: Client) => Promise<StandbyOptions>,
+  body: (pair: Pair) => Promise<void>,
+): Promise<void> {
+  await source.use(async () => {
+    await using from = clientOf(source);
+    const standby = await startStandby(source, await fill(from));
+    await standby.use(async () => {
+      await using to = clientOf(standby);
+      await body({ source, standby, from, to });
+    });
+  });
+}
+
 /** The flag that says where a followed cluster is. */
 export function followFlag(source: Cluster): string {
   return `--follow-endpoints=${source.members.map(({ clientUrl }) => clientUrl).join(",")}`;
-}
-
-async function succeeds(...args: readonly string[]): Promise<void> {
-  const { code, stderr } = await command(args);
-  assert.equal(code, 0, stderr);
 }
 
 /** Its calls may take long, since the machine may be busy. */

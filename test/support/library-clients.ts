@@ -19,10 +19,6 @@ export async function withLibrary<T>(
   }
 }
 
-export function signalTo(member: { readonly pid: number | undefined }, signal: string): void {
-  if (member.pid !== undefined) process.kill(member.pid, signal);
-}
-
 /** Resolves with the duration of `body` in milliseconds. */
 export async function timed(body: () => Promise<unknown>): Promise<number> {
   const from = performance.now();

@@ -1,9 +1,11 @@
 /** Members as processes, and calls to them. */
+import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { cpSync } from "node:fs";
 
 import { type Fields, findLeader, MemberClient } from "./client.ts";
 import { Cluster, type Member, STABLE } from "./cluster.ts";
+import { pause, withLogFaults } from "./faults.ts";
 import { until } from "./tools.ts";
 
 /** For a test that waits for an election timeout, or needs short leases. It must bear further elections on a busy machine. */
@@ -21,14 +23,20 @@ export async function withMembers(
   await cluster.use(body);
 }
 
+/** Like `withMembers`, for members whose logs `harmLog` can reach. */
+export async function withSlowableMembers(
+  members: number,
+  flags: readonly string[],
+  body: (cluster: Cluster) => Promise<void>,
+): Promise<void> {
+  const options = { members, flags: [...STABLE, ...flags], command: withLogFaults() };
+  await (await Cluster.start({ product: "quorate", ...options })).use(body);
+}
+
 /** Copies the data directory while the process stands still, so that the copy shows one moment. */
-export function copyAtOnce({ pid = 0, dataDir }: Member, to: string): void {
-  process.kill(pid, "SIGSTOP");
-  try {
-    cpSync(dataDir, to, { recursive: true });
-  } finally {
-    process.kill(pid, "SIGCONT");
-  }
+export function copyAtOnce(member: Member, to: string): void {
+  using _paused = pause(member);
+  cpSync(member.dataDir, to, { recursive: true });
 }
 
 /** Closes the client after `body`. */
@@ -42,6 +50,21 @@ export async function withClient<T>(
   } finally {
     client.close();
   }
+}
+
+/** Makes one call on a connection of its own, with TLS if the member has it. */
+export async function ask(
+  { endpoint, tls }: { readonly endpoint: string; readonly tls?: Member["tls"] },
+  name: string,
+  request: Fields = {},
+  timeoutMs?: number,
+): Promise<Fields> {
+  const client = new MemberClient(endpoint, tls?.channel());
+  return await client.call(name, request, timeoutMs).finally(() => client.close());
+}
+
+export function revisionOf(answer: Fields): number {
+  return Number((answer["header"] as Fields)["revision"]);
 }
 
 /** Puts random values of `bytes` bytes to the keys `<prefix>0` to `<prefix><count - 1>`. Resolves with the values in base64. */
@@ -83,9 +106,17 @@ export async function awaitLeader(cluster: Cluster, except: Member | null = null
   return await findLeader(others);
 }
 
-export async function idOf(member: Member): Promise<unknown> {
+/** Waits until one of three members leads. Returns it, and then the others. */
+export async function leaderFirst(cluster: Cluster): Promise<[Member, Member, Member]> {
+  const leader = await awaitLeader(cluster);
+  const [one, other] = cluster.members.filter((member) => member !== leader);
+  assert.ok(one !== undefined && other !== undefined);
+  return [leader, one, other];
+}
+
+export async function idOf(member: Member): Promise<string> {
   const { header } = await statusFields(member);
-  return (header as Fields)["memberId"];
+  return String((header as Fields)["memberId"]);
 }
 
 /** Repeats the request, since a leader gives up a transfer after one election timeout. */

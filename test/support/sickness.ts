@@ -1,9 +1,14 @@
 /** Clusters of Quorate or etcd whose members can fall sick and recover while they run. Needs Linux 5.19 and `cc`, no root. */
-import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from "node:fs";
-import { join } from "node:path";
 import { Cluster, type ClusterOptions, freePorts, type Member } from "./cluster.ts";
+import {
+  boutOf,
+  buildSlowDisk,
+  type CountedBout,
+  slowDown,
+  starve,
+  useSlowDisk,
+} from "./faults.ts";
 import { type Link, PeerProxy } from "./peer-proxy.ts";
-import { succeed } from "./tools.ts";
 
 export type Fault =
   /** Each durable write, or each `pread` and `stat` in the data directory, takes `ms` longer. `Infinity` is a stall. */
@@ -19,24 +24,7 @@ export type Fault =
   /** The process runs for `runsMs` in every `everyMs`. */
   | { readonly kind: "starved"; readonly runsMs: number; readonly everyMs: number };
 
-/** A fault that has begun. */
-export interface Bout {
-  /** How many calls, packets or time slices of the member it has held up so far. 0 means that it has had no effect. */
-  hits(): number;
-  /** Also releases what is being held. */
-  end(): void;
-}
-
-/** The positions of the two `struct delay` of slow-disk.c, each of two doubles. */
-const DELAY_AT = { writes: 0, reads: 16 };
-const DELAYS_BYTES = 32;
-
-/** Returns the path of the program. */
-export async function buildSlowDisk(folder: string): Promise<string> {
-  const program = join(folder, "slow-disk");
-  await succeed(["cc", "-O2", "-o", program, join(import.meta.dirname, "../bench/slow-disk.c")]);
-  return program;
-}
+export { buildSlowDisk };
 
 /** Peer traffic passes through this process, so its event loop must not be blocked. Members cannot be added. */
 export class Sickness {
@@ -44,7 +32,7 @@ export class Sickness {
   /** Where each member listens for its peers, behind the proxy. */
   readonly peerAddresses = new Map<Member, string>();
   readonly #proxy: PeerProxy;
-  readonly #ends = new Set<() => void>();
+  readonly #bouts = new DisposableStack();
 
   /** Starts a healthy cluster, and stops it after `body`. Keeps data and logs if `body` throws. */
   static async use(
@@ -63,7 +51,7 @@ export class Sickness {
         await sickness.#start(ports);
         await body(sickness, cluster);
       } finally {
-        for (const end of sickness.#ends) end();
+        sickness.#bouts.dispose();
         sickness.#proxy.close();
       }
     });
@@ -81,21 +69,15 @@ export class Sickness {
       const member = cluster.member(at);
       await this.#proxy.listen(member, port);
       this.peerAddresses.set(member, `127.0.0.1:${port}`);
-      writeFileSync(delaysFile(member), Buffer.alloc(DELAYS_BYTES));
-      member.command = [slowDisk, "0", ...member.command];
+      useSlowDisk(member, slowDisk);
       cluster.restart(member);
     }
     await cluster.awaitHealthy();
   }
 
   /** Faults of different kinds add up. Two of one kind on the same disk or link do not: the last change holds. */
-  begin(member: Member, fault: Fault): Bout {
-    const bout = this.#boutOf(member, fault);
-    const end = (): void => {
-      if (this.#ends.delete(end)) bout.end();
-    };
-    this.#ends.add(end);
-    return { ...bout, end };
+  begin(member: Member, fault: Fault): CountedBout {
+    return this.#bouts.use(this.#boutOf(member, fault));
   }
 
   /** Returns a function that tells what the member has sent to its peers from now on. */
@@ -120,7 +102,7 @@ export class Sickness {
     return () => isFlipped;
   }
 
-  #boutOf(member: Member, fault: Fault): Bout {
+  #boutOf(member: Member, fault: Fault): CountedBout {
     const peers = this.cluster.members.filter((peer) => peer !== member);
     const linksTo = (others: readonly Member[], only?: "in" | "out"): Link[] => [
       ...(only === "in" ? [] : others.map((peer) => this.#proxy.link(member, peer))),
@@ -129,7 +111,7 @@ export class Sickness {
     switch (fault.kind) {
       case "writes":
       case "reads":
-        return slowDown(delaysFile(member), DELAY_AT[fault.kind], fault.ms);
+        return slowDown(member, fault.kind, fault.ms);
       case "late":
         return change(linksTo(peers), "delayMs", fault.ms, 0);
       case "thin":
@@ -149,54 +131,15 @@ export class Sickness {
   }
 }
 
-function delaysFile(member: Member): string {
-  return `${member.dataDir}.delays`;
-}
-
-function slowDown(file: string, at: number, ms: number): Bout {
-  const set = (value: number): void => {
-    const fd = openSync(file, "r+");
-    writeSync(fd, Float64Array.of(value), 0, 8, at);
-    closeSync(fd);
-  };
-  const before = readFileSync(file).readDoubleLE(at + 8);
-  set(ms);
-  return { hits: () => readFileSync(file).readDoubleLE(at + 8) - before, end: () => set(0) };
-}
-
 function change<K extends "delayMs" | "kbitPerSecond" | "isCut" | "packetBytesMax">(
   links: readonly Link[],
   field: K,
   sick: Link[K],
   healthy: Link[K],
-): Bout {
+): CountedBout {
   const held = (): number => links.reduce((sum, link) => sum + link.held, 0);
   const before = held();
   for (const link of links) link[field] = sick;
-  return {
-    hits: () => held() - before,
-    end: () => links.forEach((link) => (link[field] = healthy)),
-  };
-}
-
-function starve(member: Member, runsMs: number, everyMs: number): Bout {
-  let hits = 0;
-  let timer: NodeJS.Timeout;
-  const stop = (): void => {
-    member.signal("SIGSTOP");
-    timer = setTimeout(resume, everyMs - runsMs);
-  };
-  const resume = (): void => {
-    if (member.running && /\) T /.test(readFileSync(`/proc/${member.pid}/stat`, "latin1"))) hits++;
-    member.signal("SIGCONT");
-    timer = setTimeout(stop, runsMs);
-  };
-  stop();
-  return {
-    hits: () => hits,
-    end() {
-      clearTimeout(timer);
-      member.signal("SIGCONT");
-    },
-  };
+  const end = (): void => links.forEach((link) => (link[field] = healthy));
+  return { ...boutOf(end), hits: () => held() - before };
 }

@@ -3,23 +3,21 @@
  * the number of milliseconds in that file, or fails if the file contains EIO, or hangs while it contains "forever". The
  * thread that writes the log really waits.
  *
- * SLOW_DISK_FILE names another file. Then the event loop's writes of the log wait and fail as well.
+ * With the query `?all` in this module's URL, the event loop's writes of the log wait and fail as well.
  */
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { env } from "node:process";
 import threads, { isMainThread, type WorkerOptions } from "node:worker_threads";
+import { DATA_DIR } from "./preloaded-member.ts";
 
 const FILE = "SLOW_DISK_FILE";
 const EIO = -5;
 
-if (isMainThread) {
-  const flag = "--data-dir=";
-  const dataDir = process.argv.find((word) => word.startsWith(flag))?.slice(flag.length);
-  if (env[FILE] !== undefined) slowWrites(env[FILE]);
-  if (dataDir !== undefined) slowThreads(env[FILE] ?? `${dataDir}.slow`);
-} else {
-  slowWrites(env[FILE] ?? "");
+if (!isMainThread) slowWrites(env[FILE] ?? "");
+else if (DATA_DIR !== undefined) {
+  if (import.meta.url.endsWith("?all")) slowWrites(`${DATA_DIR}.slow`);
+  slowThreads(`${DATA_DIR}.slow`);
 }
 
 /** Loads this file into the thread that writes the log too. */

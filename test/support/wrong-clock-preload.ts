@@ -1,7 +1,8 @@
-/** Preloaded into a member with `node --import`. Its wall clock is ahead by the milliseconds in the file CLOCK_FILE. */
+/** Preloaded into a member with `node --import`. Its wall clock is ahead by the milliseconds in `<data-dir>.clock`. */
 import { existsSync, readFileSync } from "node:fs";
+import { DATA_DIR } from "./preloaded-member.ts";
 
-const file = process.env["CLOCK_FILE"] ?? "";
+const file = `${DATA_DIR}.clock`;
 const trueNow = Date.now;
 let aheadMs = 0;
 

@@ -3,15 +3,11 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { Cluster, type Member, refusingEndpoint } from "../../support/cluster.ts";
 import { findLeader } from "../../support/client.ts";
+import { pause } from "../../support/faults.ts";
 import { Client, ClientError } from "../../../src/client/client.ts";
 import { recordTiming } from "../../support/timings.ts";
-import {
-  ScriptedMember,
-  TcpProxy,
-  signalTo,
-  timed,
-  withLibrary,
-} from "../../support/library-clients.ts";
+import { ScriptedMember, TcpProxy, timed, withLibrary } from "../../support/library-clients.ts";
+import { leaderFirst } from "../../support/members.ts";
 
 const ATTEMPT_MS = 600;
 /** A call that waited for this timeout would outlast its test. */
@@ -23,10 +19,7 @@ describe("failover", { timeout: 300_000 }, () => {
 
   before(async () => {
     cluster = await Cluster.start({ product: "quorate", members: 3 });
-    const leader = await findLeader(cluster.members);
-    const found = cluster.members.find((member) => member !== leader);
-    assert.ok(found !== undefined);
-    follower = found;
+    [, follower] = await leaderFirst(cluster);
   });
   after(() => cluster.stop({ keep: false }));
 
@@ -40,45 +33,30 @@ describe("failover", { timeout: 300_000 }, () => {
   const endpoints = (): string[] => cluster.members.map(({ endpoint }) => endpoint);
 
   it("reads take less than one attempt after a member stops", async () => {
-    const client = await connected(endpoints());
-    signalTo(follower, "SIGSTOP");
-    try {
-      // A read that waited for a whole attempt would have no time left for another one.
-      const limits = { timeoutMs: 6_000, attemptTimeoutMs: 6_000 };
-      for (let at = 0; at < 12; at++) await client.kv.get(`read-${at}`, limits);
-    } finally {
-      signalTo(follower, "SIGCONT");
-      client.close();
-    }
+    await using client = await connected(endpoints());
+    using _paused = pause(follower);
+    // A read that waited for a whole attempt would have no time left for another one.
+    const limits = { timeoutMs: 6_000, attemptTimeoutMs: 6_000 };
+    for (let at = 0; at < 12; at++) await client.kv.get(`read-${at}`, limits);
   });
 
   it("reads go on beside a stopped member", async () => {
-    const client = await connected(endpoints());
-    signalTo(follower, "SIGSTOP");
-    try {
-      for (let at = 0; at < 12; at++) {
-        const ms = await timed(() => client.kv.get(`read-${at}`));
-        recordTiming("read beside a silent member, in attempts", ms / ATTEMPT_MS);
-      }
-    } finally {
-      signalTo(follower, "SIGCONT");
-      client.close();
+    await using client = await connected(endpoints());
+    using _paused = pause(follower);
+    for (let at = 0; at < 12; at++) {
+      const ms = await timed(() => client.kv.get(`read-${at}`));
+      recordTiming("read beside a silent member, in attempts", ms / ATTEMPT_MS);
     }
   });
 
   it("writes after a pause avoid a stopped member", async () => {
-    const client = await connected(endpoints());
-    signalTo(follower, "SIGSTOP");
-    try {
-      await new Promise((resolve) => setTimeout(resolve, ATTEMPT_MS + 50));
-      for (let at = 0; at < 6; at++) {
-        // A write that went to the stopped member would fail, since it is not repeated.
-        const ms = await timed(() => client.kv.put(`write-${at}`, "x"));
-        recordTiming("write beside a silent member, in attempts", ms / ATTEMPT_MS);
-      }
-    } finally {
-      signalTo(follower, "SIGCONT");
-      client.close();
+    await using client = await connected(endpoints());
+    using _paused = pause(follower);
+    await new Promise((resolve) => setTimeout(resolve, ATTEMPT_MS + 50));
+    for (let at = 0; at < 6; at++) {
+      // A write that went to the stopped member would fail, since it is not repeated.
+      const ms = await timed(() => client.kv.put(`write-${at}`, "x"));
+      recordTiming("write beside a silent member, in attempts", ms / ATTEMPT_MS);
     }
   });
 
@@ -190,7 +168,7 @@ describe("failover", { timeout: 300_000 }, () => {
         for (const member of cluster.members.filter((one) => one !== follower)) {
           assert.ok(member.running);
         }
-        signalTo(follower, signal);
+        follower.signal(signal);
         const until = performance.now() + 2 * ATTEMPT_MS;
         while (performance.now() < until) {
           const key = `seen/${written.length}`;
@@ -210,7 +188,7 @@ describe("failover", { timeout: 300_000 }, () => {
         await new Promise((resolve) => setTimeout(resolve, 10));
       assert.deepEqual(seen, expected);
     } finally {
-      signalTo(follower, "SIGCONT");
+      follower.signal("SIGCONT");
       await watch.close();
       await ended;
       client.close();
@@ -231,8 +209,7 @@ describe("failover", { timeout: 300_000 }, () => {
       }
       const row = await client.kv.get("counted");
       assert.ok(row !== null && row.version <= 10, "no write was applied twice");
-      cluster.restart(leader);
-      await leader.awaitHealthy();
+      await cluster.bounce(leader);
     } finally {
       client.close();
     }

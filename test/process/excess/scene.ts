@@ -1,10 +1,11 @@
 /** A member, a client that asks too much of it, and another one that should notice nothing. */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, rmSync } from "node:fs";
 import { status } from "@grpc/grpc-js";
+import { Checker } from "../../support/checker.ts";
 import { processorSeconds } from "../../support/usage.ts";
 import { MemberClient, statusOf } from "../../support/client.ts";
-import { Cluster, type Member, commandOf } from "../../support/cluster.ts";
+import { Cluster, type Member } from "../../support/cluster.ts";
+import { readHeap, withHeapProbe } from "../../support/heap.ts";
 import { recordTiming } from "../../support/timings.ts";
 import { until } from "../../support/tools.ts";
 import { Bystander } from "./bystander.ts";
@@ -18,8 +19,6 @@ const PROCESSOR_MS_MIN = 100;
 const BYTES_MIN = 2 * 1024 * 1024;
 /** Memory that a member may keep after a refusal: pools of buffers, and compiled code. */
 const KEPT_BYTES_MAX = 16 * 1024 * 1024;
-
-const PRELOAD = new URL("./memory-preload.ts", import.meta.url);
 
 export interface SceneOptions {
   readonly flags?: readonly string[];
@@ -70,13 +69,7 @@ export class Scene {
 
   /** The member's memory in use, without garbage. */
   async usedBytes(): Promise<number> {
-    const { pid, dataDir } = this.member;
-    assert.ok(pid !== undefined, `the member has ended:\n${this.member.logTail()}`);
-    const file = `${dataDir}.memory`;
-    rmSync(file, { force: true });
-    process.kill(pid, "SIGUSR2");
-    await until("the member's memory", 60_000, () => existsSync(file));
-    return Number(readFileSync(file, "utf8"));
+    return (await readHeap(this.member)) as number;
   }
 
   /** Does `work` and measures what it costs. The bystander must notice nothing. */
@@ -168,19 +161,20 @@ export async function withScene(
   options: SceneOptions,
   body: (scene: Scene) => Promise<void>,
 ): Promise<void> {
-  const { flags = [], command = commandOf("quorate") } = options;
-  const nodeOptions = `${process.env["NODE_OPTIONS"] ?? ""} --import=${PRELOAD.href}`;
   const cluster = await Cluster.start({
     product: "quorate",
     members: 1,
-    flags: [...FLAGS, ...flags],
-    command: ["env", `NODE_OPTIONS=${nodeOptions}`, ...command],
+    flags: [...FLAGS, ...(options.flags ?? [])],
+    command: withHeapProbe("bytes", options.command),
   });
   await cluster.use(async () => {
+    const checker = new Checker(cluster.members);
+    await checker.write();
     const scene = new Scene(cluster.member(0), options.readsOnly ?? false);
     try {
       await scene.begin();
       await body(scene);
+      await checker.verify();
     } finally {
       await scene.end();
     }

@@ -1,17 +1,20 @@
 /** Runs one case after the other on three machines of its own. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePorts } from "../../support/cluster.ts";
+import { Checker } from "../../support/checker.ts";
+import { Cluster, initialClusterOf } from "../../support/cluster.ts";
+import { Ledger } from "../../support/ledger.ts";
 import { type Survival, writeDisk } from "./disk.ts";
 import type { Injection } from "./faults.ts";
-import { Ledger } from "./ledger.ts";
-import { Machine, type Program } from "./machine.ts";
+import { Machine } from "./machine.ts";
 import type { Phase, Scene } from "./phases.ts";
 import { type Call, describeCall } from "./trace.ts";
 import { Interrupted, Workload } from "./workload.ts";
 
+/** Short times, and the smallest log files. */
+const FLAGS = ["--heartbeat-interval=10", "--election-timeout=100", "--wal-segment-bytes=4194304"];
 /** How long a phase is extended if its fault has not fired. Some calls are made only once a second. */
 const EXTENSION_MS = 1_500;
 /** A clean run waits longer for background work than a case, which knows the call that it waits for. */
@@ -36,19 +39,22 @@ export interface Outcome {
 }
 
 export class Job {
+  readonly #cluster: Cluster;
   readonly #machines: readonly [Machine, Machine, Machine];
   /** Each job prepares its own disks, since they contain the ports of the members. */
   readonly #prepared = new Map<Phase, Prepared>();
   #isClosed = false;
 
-  static async create(folder: string, program: Program): Promise<Job> {
-    const machine = async (name: string): Promise<Machine> =>
-      new Machine(name, folder, await freePorts(2), program);
-    return new Job([await machine("victim"), await machine("peer1"), await machine("peer2")]);
+  /** `command` starts a member, and `shim` is the library of `compileShim`. */
+  static async create(parent: string, command: readonly string[], shim: string): Promise<Job> {
+    const options = { members: 3, parent, command, flags: FLAGS };
+    return new Job(await Cluster.prepare({ product: "quorate", ...options }), shim);
   }
 
-  private constructor(machines: readonly [Machine, Machine, Machine]) {
-    this.#machines = machines;
+  private constructor(cluster: Cluster, shim: string) {
+    const machine = (at: number): Machine => new Machine(cluster.member(at), shim);
+    this.#cluster = cluster;
+    this.#machines = [machine(0), machine(1), machine(2)];
   }
 
   /** Runs the phase with a fault, or without one, and then checks what the disk has kept. */
@@ -61,38 +67,38 @@ export class Job {
     let hasFired = false;
     let failure: string | null = null;
     try {
+      const excuse = victim.member.mayExit();
       try {
         await this.#runPhase(phase, ledger, injection);
       } finally {
-        if (injection !== null) await this.#kill();
+        if (injection !== null) await this.#cluster.kill();
+        excuse[Symbol.dispose]();
         calls = victim.calls();
         hasFired = victim.hasFired;
       }
       const history = victim.history(calls);
       if (injection === null) await this.#checkTrace();
-      const misjudged = MISJUDGED.exec(readFileSync(victim.member.logFile, "utf8"));
+      const misjudged = MISJUDGED.exec(victim.member.log());
       assert.ok(misjudged === null, `the member has misjudged the fault: ${misjudged?.[0]}`);
       await this.#recover(phase, ledger, history, injection?.fault.survival ?? "none");
       // A start that finds what the failed sync has left in the cache must not take it for durable.
       if (injection?.call === "sync" && injection.fault.survival === "all") {
-        await this.#kill();
+        await this.#cluster.kill();
         await this.#recover(phase, ledger, victim.history(), "none");
       }
+      const peers = this.#cluster.members.slice(1).filter(({ running }) => running);
+      await new Checker([victim.member, ...peers], ledger).verify();
     } catch (error) {
       failure = this.#describe(error, calls ?? []);
     }
-    await this.#kill();
+    await this.#cluster.kill();
     return { hasFired, calls: calls?.filter(({ isArmed }) => isArmed) ?? [], failure };
   }
 
   /** Kills all members, and starts no further one. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#kill();
-  }
-
-  async #kill(): Promise<void> {
-    await Promise.all(this.#machines.map(({ member }) => member.stop("SIGKILL")));
+    await this.#cluster.kill();
   }
 
   async #prepare(phase: Phase): Promise<Prepared> {
@@ -106,7 +112,7 @@ export class Job {
     } catch (error) {
       throw new Error(`cannot prepare ${phase.name}: ${this.#describe(error, [])}`);
     } finally {
-      await this.#kill();
+      await this.#cluster.kill();
     }
     const prepared = { disks: this.#machines.map((machine) => machine.history()), ledger };
     this.#prepared.set(phase, prepared);
@@ -117,14 +123,16 @@ export class Job {
     for (const [at, machine] of this.#machines.entries()) {
       machine.load(disks[at] ?? []);
       writeFileSync(machine.member.logFile, "");
+      machine.member.unexpectedExits.length = 0;
     }
   }
 
   #scene(phase: Phase, work: Workload, ledger: Ledger, injection: Injection | null): Scene {
     const [victim, ...peers] = this.#machines;
-    const cluster = this.#machines.slice(0, phase.members ?? 1);
-    const launch: Scene["launch"] = (machine, flags = []) => {
-      if (!this.#isClosed) machine.start(cluster, flags);
+    const initial = initialClusterOf(this.#cluster.members.slice(0, phase.members ?? 1));
+    const launch: Scene["launch"] = ({ member, dataDir }, flags = []) => {
+      const own = [`--data-dir=${dataDir}`, `--initial-cluster=${initial}`, ...flags];
+      if (!this.#isClosed) this.#cluster.restart(member, ...own);
     };
     const start: Scene["start"] = async (flags) => {
       launch(victim, flags);
@@ -154,7 +162,7 @@ export class Job {
   async #checkTrace(): Promise<void> {
     const [victim] = this.#machines;
     await victim.member.stop("SIGTERM");
-    await this.#kill();
+    await this.#cluster.kill();
     const computed = `${victim.disk}.computed`;
     rmSync(computed, { recursive: true, force: true });
     writeDisk(computed, victim.history(), "all");
@@ -184,7 +192,7 @@ export class Job {
   #describe(error: unknown, calls: readonly Call[]): string {
     const at = calls.findIndex(({ outcome }) => outcome === "fault" || outcome === "cut");
     const around = at < 0 ? [] : calls.slice(Math.max(0, at - 4), at + 4).map(describeCall);
-    const log = readFileSync(this.#machines[0].member.logFile, "utf8").trimEnd().split("\n");
+    const log = this.#machines[0].member.log().trimEnd().split("\n");
     const lines = log.filter((line) => !/"level":"info"|environment variable/.test(line)).slice(-4);
     const message = error instanceof Error ? error.message : String(error);
     return [message, ...around, ...lines].map((line) => line.slice(0, 400)).join("\n    ");

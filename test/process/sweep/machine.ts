@@ -1,8 +1,8 @@
-/** A real member on a disk whose calls shim.c records and fails. */
+/** Puts a member on a disk whose calls shim.c records and fails. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Member } from "../../support/cluster.ts";
+import type { Member } from "../../support/cluster.ts";
 import { type Finished, run } from "../../support/tools.ts";
 import { type Survival, writeDisk } from "./disk.ts";
 import type { Injection } from "./faults.ts";
@@ -13,9 +13,6 @@ const CONTROL = { armed: 0, fired: 1, onward: 2, effect: 3, error: 4, remaining:
 const CONTROL_TEXTS = { call: 16, file: 32, end: 256 };
 const EFFECTS = { error: "\0", "short write": "s", "power cut": "p" };
 
-/** Short times, and the smallest log files. */
-const FLAGS = ["--heartbeat-interval=10", "--election-timeout=100", "--wal-segment-bytes=4194304"];
-
 /** Returns the path of the library. */
 export function compileShim(folder: string): string {
   const library = join(folder, "shim.so");
@@ -23,12 +20,6 @@ export function compileShim(folder: string): string {
   const options = ["-shared", "-fPIC", "-O2", "-fno-delete-null-pointer-checks"];
   execFileSync("cc", [...options, "-o", library, source, "-ldl", "-lpthread"]);
   return library;
-}
-
-export interface Program {
-  /** Starts a member. */
-  readonly command: readonly string[];
-  readonly shim: string;
 }
 
 export class Machine {
@@ -43,20 +34,20 @@ export class Machine {
   /** The calls before those in the trace. */
   #earlier: readonly Call[] = [];
 
-  constructor(name: string, folder: string, ports: readonly number[], program: Program) {
-    mkdirSync(folder, { recursive: true });
-    this.disk = join(folder, `${name}.disk`);
-    this.#trace = join(folder, `${name}.trace`);
-    this.#control = join(folder, `${name}.control`);
+  /** `shim` is the library of `compileShim`. */
+  constructor(member: Member, shim: string) {
+    this.member = member;
+    this.disk = `${member.dataDir}.disk`;
+    this.#trace = `${member.dataDir}.trace`;
+    this.#control = `${member.dataDir}.control`;
     this.#prefix = [
       "env",
-      `LD_PRELOAD=${program.shim}`,
+      `LD_PRELOAD=${shim}`,
       `SWEEP_ROOT=${this.disk}`,
       `SWEEP_TRACE=${this.#trace}`,
       `SWEEP_CONTROL=${this.#control}`,
     ];
-    this.#command = [...this.#prefix, ...program.command];
-    this.member = new Member(name, folder, ports, this.#command);
+    this.#command = member.command = [...this.#prefix, ...member.command];
   }
 
   get dataDir(): string {
@@ -70,12 +61,6 @@ export class Machine {
     this.#earlier = history;
     writeFileSync(this.#trace, "");
     writeFileSync(this.#control, Buffer.alloc(CONTROL_TEXTS.end));
-  }
-
-  /** Does not wait until the member serves. */
-  start(cluster: readonly Machine[], flags: readonly string[]): void {
-    const initial = cluster.map(({ member }) => `${member.name}=${member.peerUrl}`).join(",");
-    this.member.start(initial, "new", [`--data-dir=${this.dataDir}`, ...FLAGS, ...flags]);
   }
 
   /** Starts members with another program, until the result is disposed of. */

@@ -1,10 +1,11 @@
 /** The phases of a member's life in which faults are injected. They drive it only through its API and its flags. */
 import assert from "node:assert/strict";
+import { restoreFlags } from "../../support/cluster.ts";
+import type { Ledger } from "../../support/ledger.ts";
 import { unpackReleasedBuild } from "../../support/released-build.ts";
 import { recordedFormat, valueFiles } from "../../support/store-format.ts";
 import type { Finished } from "../../support/tools.ts";
 import { CHANGES } from "./faults.ts";
-import type { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 import type { CallName } from "./trace.ts";
 import { LARGE_BYTES, type Workload } from "./workload.ts";
@@ -74,23 +75,21 @@ async function join({ peers: [peer], start, launch, workOn }: Scene): Promise<vo
   await start(["--initial-cluster-state=existing"]);
 }
 
+/** The cases, by their ledgers, in which the restore has reported success. */
+const restored = new WeakSet<Ledger>();
+
 function snapshotOf(machine: Machine): string {
   return `${machine.disk}.db`;
 }
 
 async function restore(machine: Machine): Promise<Finished> {
-  const { name, peerUrl } = machine.member;
-  const cluster = [
-    `--initial-cluster=${name}=${peerUrl}`,
-    `--initial-advertise-peer-urls=${peerUrl}`,
-  ];
-  const target = [`--name=${name}`, `--data-dir=${machine.dataDir}`, ...cluster];
+  const flags = [...restoreFlags(machine.member), `--data-dir=${machine.dataDir}`];
   return await machine.run([
     "snapshot",
     "restore",
     snapshotOf(machine),
     "--keep-revision",
-    ...target,
+    ...flags,
   ]);
 }
 
@@ -311,11 +310,11 @@ export const PHASES: readonly Phase[] = [
       arm();
       const { code, stderr } = await restore(victim);
       assert.ok(code === 0 || victim.hasFired, stderr);
-      ledger.isRestored = code === 0;
+      if (code === 0) restored.add(ledger);
     },
     // The second attempt is rejected if the first one was complete, but could not say so.
     recover: async ({ victim, ledger, start }) => {
-      if (!ledger.isRestored) await restore(victim);
+      if (!restored.has(ledger)) await restore(victim);
       await start();
     },
     focus: ["sync"],

@@ -38,10 +38,10 @@ const phases = (mutant === null ? values.phase : [mutant.phase])?.map((name) =>
 );
 const single = values.case === undefined ? null : parseCase(values.case);
 const folder = realpathSync(mkdtempSync(join(tmpdir(), "quorate-sweep-")));
-const program = { command: commandFor(mutant), shim: compileShim(folder) };
+const shim = compileShim(folder);
 const jobs: Job[] = [];
 for (let at = 0; at < Math.max(1, Number(values.jobs)); at++) {
-  jobs.push(await Job.create(join(folder, `job${at}`), program));
+  jobs.push(await Job.create(folder, commandFor(mutant), shim));
 }
 const failures: string[] = [];
 const fired: Case[] = [];

@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
+import { assertStored } from "../../support/checker.ts";
 import { type Fields, MemberClient, statusOf } from "../../support/client.ts";
+import type { Ledger, Writes } from "../../support/ledger.ts";
+import { revisionOf } from "../../support/members.ts";
 import type { Injection } from "./faults.ts";
-import type { Ledger, Writes } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 
 const MIB = 1024 * 1024;
@@ -114,11 +116,7 @@ export class Workload {
 
   /** Throws unless the member has all that was acknowledged, and nothing else. */
   async check(): Promise<void> {
-    const all = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };
-    const answer = await this.#call("KV/Range", all);
-    const kvs = answer["kvs"] as { key: Buffer; value: Buffer }[];
-    const values = new Map(kvs.map(({ key, value }) => [key.toString(), value]));
-    this.#ledger.check({ values, revision: revisionOf(answer) });
+    await assertStored(this.#ledger, (method, request) => this.#call(method, request));
     const { compactRevision } = this.#ledger;
     if (compactRevision === 0) return;
     const old = { key: Buffer.from("none"), revision: compactRevision - 1 };
@@ -179,10 +177,6 @@ export class Workload {
     this.#firedAtMs ??= performance.now();
     return performance.now() - this.#firedAtMs;
   }
-}
-
-function revisionOf(answer: Fields): number {
-  return Number((answer["header"] as Fields)["revision"]);
 }
 
 async function accepts(endpoint: string): Promise<void> {

@@ -19,7 +19,7 @@ const RULES = {
   applied: "a call whose writes were applied gets no code that clients retry",
   accounts: "every account is empty after the load",
   leak: "nothing holds a closed call, stream, or connection",
-  alive: "every member keeps running",
+  members: "every member keeps running, has what was acknowledged, and agrees with the others",
 } as const;
 
 /** So many clients are shown for each way in which a rule was broken. */

@@ -1,13 +1,11 @@
 /** Finds what a member still holds when its clients have nothing open: bytes in its accounts, and objects of closed calls. */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Member } from "../../support/cluster.ts";
+import { readHeap } from "../../support/heap.ts";
 import { scrape } from "../../support/scrape.ts";
-import { until } from "../../support/tools.ts";
 import type { Ledger } from "./ledger.ts";
 
-export const PRELOAD: URL = new URL("./census-preload.ts", import.meta.url);
 /** A member has this long to give up what belongs to closed calls. */
 const RELEASE_MS = 15_000;
 /** The classes whose objects belong to a call or a stream. */
@@ -19,11 +17,7 @@ const SPARE_OBJECTS = 4;
 export type Census = ReadonlyMap<string, number>;
 
 export async function takeCensus(member: Member): Promise<Census> {
-  const file = `${member.dataDir}.census`;
-  rmSync(file, { force: true });
-  member.signal("SIGUSR2");
-  await until(`the census of ${member.name}`, 60_000, () => existsSync(file));
-  const census = new Map(JSON.parse(readFileSync(file, "utf8")) as [string, number][]);
+  const census = new Map((await readHeap(member)) as [string, number][]);
   // The links between the members always have streams.
   assert.ok(census.has("Stream"), "the census does not find the server's classes by their names");
   return census;

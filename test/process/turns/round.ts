@@ -4,9 +4,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { putRequest } from "../../../src/api/gen/kv.ts";
 import { KV } from "../../../src/api/gen/methods.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { findLeader } from "../../support/client.ts";
-import { commandOf, type Member } from "../../support/cluster.ts";
-import { type Bout, Sickness } from "../../support/sickness.ts";
+import { assertAlive, Checker } from "../../support/checker.ts";
+import type { Member } from "../../support/cluster.ts";
+import type { Bout } from "../../support/faults.ts";
+import { withHeapProbe } from "../../support/heap.ts";
+import { leaderFirst } from "../../support/members.ts";
+import { Sickness } from "../../support/sickness.ts";
 import { until } from "../../support/tools.ts";
 import { bystand } from "./bystander.ts";
 import { Client } from "./client.ts";
@@ -24,7 +27,7 @@ import {
   visit,
 } from "./jobs.ts";
 import { Ledger } from "./ledger.ts";
-import { checkCalls, checkConnections, PRELOAD, takeCensus } from "./leftovers.ts";
+import { type Census, checkCalls, checkConnections, takeCensus } from "./leftovers.ts";
 import { PASSED_LAPS_MAX } from "./passing.ts";
 import { type ClientPlan, isSlow, type Job, LOAD_MS, type Plan, SHELVES } from "./plan.ts";
 import { Session } from "./session.ts";
@@ -47,8 +50,7 @@ const OBSERVER: ClientPlan = {
 
 /** Throws if the members break a rule. `onFigures` gets a line about the round in either case. */
 export async function runRound(plan: Plan, onFigures: (line: string) => void): Promise<void> {
-  const nodeOptions = `${process.env["NODE_OPTIONS"] ?? ""} --import=${PRELOAD.href}`;
-  const command = ["env", `NODE_OPTIONS=${nodeOptions}`, ...commandOf("quorate")];
+  const command = withHeapProbe("census");
   const flags = [
     `--election-timeout=${ELECTION_MS}`,
     `--proposal-budget-bytes=${plan.proposalBytes}`,
@@ -56,9 +58,9 @@ export async function runRound(plan: Plan, onFigures: (line: string) => void): P
     `--grpc-keepalive-timeout=${plan.patienceSeconds}s`,
   ];
   await Sickness.use({ product: "quorate", members: 3, command, flags }, async (sickness) => {
-    const { members } = sickness.cluster;
-    const leader = await findLeader(members);
-    const round = new Round(plan, sickness, [leader, ...members.filter((each) => each !== leader)]);
+    const members = await leaderFirst(sickness.cluster);
+    const [leader] = members;
+    const round = new Round(plan, sickness, members);
     try {
       await round.run();
     } finally {
@@ -134,13 +136,26 @@ class Round {
     const { ledger } = this;
     const members = this.#members;
     const before = await Promise.all(members.map(takeCensus));
+    const checker = new Checker(members);
+    await checker.write();
     if (await this.#settle(this.#prepare(), () => true)) await this.#load();
     ledger.excuses.stop();
-    const ended = members.filter(({ running }) => !running);
-    for (const member of ended) ledger.report("alive", null, `${member.name}: ${member.logTail()}`);
-    if (ended.length > 0) return;
+    if (members.every(({ running }) => running)) await this.#checkLeftovers(before);
+    try {
+      assertAlive(members);
+      // A compaction may have reached the newest revision, whose hash the checker asks for.
+      await checker.write();
+      await checker.verify();
+    } catch (error) {
+      ledger.report("members", null, (error as Error).message);
+    }
+  }
+
+  async #checkLeftovers(before: readonly Census[]): Promise<void> {
     const checkAll = (check: typeof checkCalls): Promise<void[]> =>
-      Promise.all(members.map((member, at) => check(member, before[at] ?? new Map(), ledger)));
+      Promise.all(
+        this.#members.map((member, at) => check(member, before[at] ?? new Map(), this.ledger)),
+      );
     for (const { line } of this.#clients) line.cancelAll();
     await checkAll(checkCalls);
     this.stop();

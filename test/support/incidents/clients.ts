@@ -8,6 +8,7 @@ import { KV, Watch } from "../../../src/api/gen/methods.ts";
 import { encodeWatchRequest, watchCreateRequest } from "../../../src/api/gen/watch.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { Member } from "../cluster.ts";
+import { message } from "../raw-client.ts";
 import { succeed, until } from "../tools.ts";
 import { plain, type Scene, type Series, series, sick, WAIT_MS } from "./scene.ts";
 
@@ -42,14 +43,8 @@ function open(scene: Scene, member: Member): ClientHttp2Session {
   return session;
 }
 
-function frameOf(message: Uint8Array): Buffer {
-  const frame = Buffer.concat([Buffer.alloc(5), message]);
-  frame.writeUInt32BE(message.length, 1);
-  return frame;
-}
-
 /** A call whose client never reads the response. */
-function callAndIgnore(session: ClientHttp2Session, path: string, message: Uint8Array) {
+function callAndIgnore(session: ClientHttp2Session, path: string, request: Uint8Array) {
   const headers = {
     ":method": "POST",
     ":path": path,
@@ -57,7 +52,7 @@ function callAndIgnore(session: ClientHttp2Session, path: string, message: Uint8
     te: "trailers",
   };
   const stream = session.request(headers).on("error", () => {});
-  stream.write(frameOf(message));
+  stream.write(message(request));
   return stream;
 }
 
@@ -78,7 +73,7 @@ export const FLOODS: Series = series("floods", plain(ONE), [
     alerts: ["PrefixLimit"],
     async stage(scene) {
       await release(scene, WIDGETS);
-      await scene.restart(scene.cluster.member(0), `--prefix-limits=${WIDGETS}=1MiB`);
+      await scene.cluster.bounce(scene.cluster.member(0), `--prefix-limits=${WIDGETS}=1MiB`);
       const stop = flood(scene, 50_000);
       const client = scene.clientOf(scene.cluster.member(0));
       return {
@@ -135,7 +130,7 @@ export const READERS: Series = series("readers", plain({ members: 1 }), [
     alerts: ["WatchersBehind"],
     async stage(scene) {
       const member = scene.cluster.member(0);
-      await scene.restart(member, "--watch-stream-bytes=65536");
+      await scene.cluster.bounce(member, "--watch-stream-bytes=65536");
       const session = open(scene, member);
       const value = watchCreateRequest({
         key: Buffer.from("many/"),
@@ -160,7 +155,7 @@ export const READERS: Series = series("readers", plain({ members: 1 }), [
       const session = open(scene, scene.cluster.member(0));
       const value = watchCreateRequest({ key: Buffer.from("config") });
       const request = encodeWatchRequest({ requestUnion: { kind: "createRequest", value } });
-      const frame = frameOf(request);
+      const frame = message(request);
       const stream = callAndIgnore(session, Watch.watch.path, request).resume();
       stream.write(Buffer.concat(Array.from({ length: 11_999 }, () => frame)));
       const said = {
@@ -175,7 +170,7 @@ export const READERS: Series = series("readers", plain({ members: 1 }), [
     alerts: ["BudgetNearlyFull"],
     async stage(scene) {
       const member = scene.cluster.member(0);
-      await scene.restart(member, `--response-budget-bytes=${MIB}`);
+      await scene.cluster.bounce(member, `--response-budget-bytes=${MIB}`);
       const all = rangeRequest({ key: Buffer.from("many/"), rangeEnd: Buffer.from("many0") });
       const session = open(scene, member);
       for (let call = 0; call < 20; call++)
@@ -193,7 +188,7 @@ export const READERS: Series = series("readers", plain({ members: 1 }), [
     alerts: ["GRPCRequestsSlow"],
     async stage(scene) {
       const member = scene.cluster.member(0);
-      await scene.restart(member, "--warning-unary-request-duration=1ms");
+      await scene.cluster.bounce(member, "--warning-unary-request-duration=1ms");
       const client = scene.clientOf(member);
       const follow = scene.repeat(4, () => client.kv.range({ prefix: "many/" }));
       const said = {
@@ -233,7 +228,7 @@ async function limitFiles({ pid }: Member, count: number): Promise<void> {
 async function restartWithFewFiles(scene: Scene, member: Member): Promise<void> {
   const usual = member.command;
   member.command = ["prlimit", "--nofile=400", ...usual];
-  await scene.restart(member).finally(() => (member.command = usual));
+  await scene.cluster.bounce(member).finally(() => (member.command = usual));
 }
 
 function leak(scene: Scene, member: Member, count: number): () => void {
@@ -314,7 +309,7 @@ export const ETCD: Series = series("etcd", sick({ product: "etcd", members: 1 })
     title: "etcd's disk takes 30 ms for each write",
     async stage(scene, sickness) {
       const member = scene.cluster.member(0);
-      await scene.restart(member);
+      await scene.cluster.bounce(member);
       const bout = sickness.begin(member, { kind: "writes", ms: 30 });
       scene.trickle();
       // Its figures count from the start of the process, and a move to another disk takes a restart.

@@ -1,9 +1,9 @@
 /** Disks that are lost, emptied, or damaged, and data that differs: the procedures of docs/recovery.md. */
 import assert from "node:assert/strict";
-import { readFileSync, renameSync, rmSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { ADDS_AT_ONCE } from "../upgrade-cluster.ts";
-import type { Member } from "../cluster.ts";
+import { initialClusterOf, type Member, restoreFlags } from "../cluster.ts";
 import { divert, flip } from "../damage.ts";
 import { until } from "../tools.ts";
 import { command } from "../command-io.ts";
@@ -30,8 +30,8 @@ async function putSome(scene: Scene): Promise<void> {
 
 async function add(scene: Scene, member: Member, running: readonly Member[]): Promise<void> {
   await scene.ctl("member", "add", member.name, `--peer-urls=${member.peerUrl}`);
-  const initial = [...running, member].map(({ name, peerUrl }) => `${name}=${peerUrl}`);
-  await scene.restart(member, JOIN, `--initial-cluster=${initial.join()}`);
+  const initial = initialClusterOf([...running, member]);
+  await scene.cluster.bounce(member, JOIN, `--initial-cluster=${initial}`);
 }
 
 async function replace(scene: Scene, member: Member): Promise<void> {
@@ -57,7 +57,7 @@ export const DAMAGE: Series = series("damaged data", plain({}), [
       await putSome(scene);
       await member.stop("SIGTERM");
       damageLog(member);
-      await scene.restart(member, "--corruption-repair");
+      await scene.cluster.bounce(member, "--corruption-repair");
       const said = {
         cause: /damaged, and was rebuilt/,
         remedy: /Replace the disk if it happens again/,
@@ -72,6 +72,7 @@ export const DAMAGE: Series = series("damaged data", plain({}), [
       await putSome(scene);
       await member.stop("SIGTERM");
       damageLog(member);
+      using _excuse = member.mayExit();
       await scene.start(member);
       await member.exited;
       const follow = async (): Promise<void> => {
@@ -96,7 +97,7 @@ export const DIFFERENCES: Series = series("data that differs", plain({ flags: [U
     async stage(scene) {
       const member = scene.cluster.member(0);
       await makeDiffer(scene, member, "unnoticed");
-      await scene.restart(member);
+      await scene.cluster.bounce(member);
       const said = { cause: /m0 differs from that of m1 and m2/, remedy: /rebuild the member/ };
       return {
         kind: "differs",
@@ -112,12 +113,11 @@ export const DIFFERENCES: Series = series("data that differs", plain({ flags: [U
     async stage(scene) {
       const [member, ...others] = [0, 1, 2].map((at) => scene.cluster.member(at));
       assert.ok(member);
-      for (const other of others) await scene.restart(other, "--corrupt-check-time=2s");
+      for (const other of others) await scene.cluster.bounce(other, "--corrupt-check-time=2s");
       await makeDiffer(scene, member, "noticed");
       await scene.start(member, "--corrupt-check-time=2s");
       const follow = async (): Promise<void> => {
-        const rebuilds = (): number =>
-          readFileSync(member.logFile, "utf8").split("rebuilt this member").length;
+        const rebuilds = (): number => member.timesLogged("rebuilt this member");
         const before = rebuilds();
         await scene.start(member, ...REBUILD);
         await until("it is rebuilt", WAIT_MS, () => rebuilds() > before, 200);
@@ -176,7 +176,7 @@ export const LOST_DISKS: Series = series("lost disks", plain({ flags: [ADDS_AT_O
     title: "a member is split off with --force-new-cluster while the others run",
     async stage(scene) {
       const member = scene.cluster.member(2);
-      await scene.restart(member, "--force-new-cluster");
+      await scene.cluster.bounce(member, "--force-new-cluster");
       const said = {
         cause: /another cluster answers .* --force-new-cluster/,
         effect: /read and write different data/,
@@ -192,7 +192,7 @@ export const LOST_DISKS: Series = series("lost disks", plain({ flags: [ADDS_AT_O
       assert.ok(survivor && second && third);
       await Promise.all([second, third].map((member) => member.stop("SIGKILL")));
       const follow = async (): Promise<void> => {
-        await scene.restart(survivor, "--force-new-cluster");
+        await scene.cluster.bounce(survivor, "--force-new-cluster");
         for (const member of [second, third]) empty(member);
         await add(scene, second, [survivor]);
         await add(scene, third, [survivor, second]);
@@ -211,7 +211,7 @@ export const ONLY_MEMBER: Series = series("a single member", plain({ members: 1 
     title: "the only member finds its log damaged, and keeps serving",
     async stage(scene) {
       const member = scene.cluster.member(0);
-      await scene.restart(member, "--scrub-interval=1s");
+      await scene.cluster.bounce(member, "--scrub-interval=1s");
       await putSome(scene);
       damageLog(member);
       const follow = async (): Promise<void> => {
@@ -219,12 +219,7 @@ export const ONLY_MEMBER: Series = series("a single member", plain({ members: 1 
         await scene.ctl("snapshot", "save", file);
         await member.stop("SIGKILL");
         renameSync(member.dataDir, `${member.dataDir}.damaged`);
-        const flags = [
-          `--data-dir=${member.dataDir}`,
-          "--name=m0",
-          `--initial-cluster=${scene.cluster.initialCluster}`,
-          `--initial-advertise-peer-urls=${member.peerUrl}`,
-        ];
+        const flags = restoreFlags(member, scene.cluster.initialCluster);
         assert.equal((await command(["snapshot", "restore", file, ...flags])).code, 0);
         await scene.start(member);
       };

@@ -1,28 +1,29 @@
 /** Processes that end or hang, and machines that lack CPU time, memory, disk space, or the right time. */
-import { readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { assertDefined } from "../../../src/base/assert.ts";
+import { findLeader } from "../client.ts";
 import { mountSmall } from "../small-disk.ts";
 import { commandOf } from "../cluster.ts";
 import { until } from "../tools.ts";
 import { ControlGroup } from "../control-groups.ts";
+import { fillDisk, pause, setClock, withWrongClock } from "../faults.ts";
+import { leaderFirst } from "../members.ts";
 import { plain, prepare, type Series, series, type Setting, STABLE, WAIT_MS } from "./scene.ts";
 
 export const PROCESSES: Series = series("processes that end or hang", STABLE, [
   {
     title: "the leader crashed, and its supervisor started it again",
     async stage(scene) {
-      const [leader, ...followers] = await scene.roles();
+      const [leader, ...followers] = await leaderFirst(scene.cluster);
       await leader.stop("SIGKILL");
       // A leader that returns quickly can be elected again.
-      await scene.awaitLeaderAmong(...followers);
-      await scene.restart(leader);
+      await findLeader(followers, WAIT_MS);
+      await scene.cluster.bounce(leader);
       // A harmless pause, as on a busy machine, must not displace the crash.
-      for (const member of followers) member.signal("SIGSTOP");
+      using _paused = pause(...followers);
       await sleep(350);
-      for (const member of followers) member.signal("SIGCONT");
       const said = { cause: /killed or crashed/, effect: /took over from/, remedy: /previous log/ };
       return { kind: "crashed", member: leader.name, ...said, follow: null };
     },
@@ -31,7 +32,7 @@ export const PROCESSES: Series = series("processes that end or hang", STABLE, [
     title: "the leader is killed while a client renews a lease there",
     alerts: ["MembersDown", "LeasesLost"],
     async stage(scene) {
-      const [leader] = await scene.roles();
+      const [leader] = await leaderFirst(scene.cluster);
       const client = scene.clientOf(leader);
       const { id } = await client.leases.grant(5);
       let renewals = 0;
@@ -51,9 +52,8 @@ export const PROCESSES: Series = series("processes that end or hang", STABLE, [
   {
     title: "the leader's machine does not respond",
     async stage(scene) {
-      const [leader] = await scene.roles();
-      leader.signal("SIGSTOP");
-      scene.cleanup.defer(() => leader.signal("SIGCONT"));
+      const [leader] = await leaderFirst(scene.cluster);
+      scene.cleanup.use(pause(leader));
       return {
         kind: "down",
         member: leader.name,
@@ -98,11 +98,9 @@ export const PAUSES: Series = series("a pause", STABLE, [
     title: "the leader was paused until another one took over",
     alerts: ["HighNumberOfLeaderChanges"],
     async stage(scene) {
-      const [leader, ...followers] = await scene.roles();
-      leader.signal("SIGSTOP");
-      scene.cleanup.defer(() => leader.signal("SIGCONT"));
-      await scene.awaitLeaderAmong(...followers);
-      leader.signal("SIGCONT");
+      const [leader, ...followers] = await leaderFirst(scene.cluster);
+      using _paused = pause(leader);
+      await findLeader(followers, WAIT_MS);
       const said = {
         cause: /paused or blocked/,
         effect: /took over from/,
@@ -115,11 +113,8 @@ export const PAUSES: Series = series("a pause", STABLE, [
 
 interface Machine {
   readonly group: ControlGroup;
-  readonly clockFile: string;
   readonly disk: string;
 }
-
-const WRONG_CLOCK = new URL("../wrong-clock-preload.ts", import.meta.url).href;
 
 /** m2 has a control group, a clock, and a disk of its own. */
 const withMachine: Setting<Machine> = async (parent, body) => {
@@ -129,12 +124,10 @@ const withMachine: Setting<Machine> = async (parent, body) => {
   using group = new ControlGroup("cpu");
   const scene = await prepare(parent, {});
   await scene.cluster.use(async (cluster) => {
-    const [clockFile, own] = [join(cluster.folder, "clock"), cluster.member(2)];
-    const env = ["env", `NODE_OPTIONS=--import=${WRONG_CLOCK}`, `CLOCK_FILE=${clockFile}`];
-    own.command = [...group.prefix, ...env, ...own.command];
+    cluster.member(2).command = [...group.prefix, ...withWrongClock()];
     const flagsOf = (at: number): string[] => (at === 2 ? [`--data-dir=${disk.path}/data`] : []);
-    await Promise.all(cluster.members.map((member, at) => scene.restart(member, ...flagsOf(at))));
-    await body(scene, { group, clockFile, disk: disk.path });
+    await Promise.all(cluster.members.map((member, at) => cluster.bounce(member, ...flagsOf(at))));
+    await body(scene, { group, disk: disk.path });
   });
 };
 
@@ -161,23 +154,21 @@ export const RESOURCES: Series = series("a machine that lacks something", withMa
   },
   {
     title: "a member's clock is ten minutes ahead",
-    stage(_scene, { clockFile }) {
-      writeFileSync(clockFile, "600000");
+    stage({ cluster }) {
+      setClock(cluster.member(2), 600_000);
       const said = { cause: /10 min ahead of the others/, remedy: /time service/ };
-      return { kind: "clock", member: "m2", ...said, follow: () => writeFileSync(clockFile, "0") };
+      return { kind: "clock", member: "m2", ...said, follow: () => setClock(cluster.member(2), 0) };
     },
   },
   {
     title: "a member's disk is full",
     alerts: ["LogFull", "StateTransfersFailing"],
     stage(scene, { disk }) {
-      const filler = join(disk, "filler");
-      const { bavail, bsize } = statfsSync(disk);
       // The member may use a few more blocks meanwhile.
-      writeFileSync(filler, Buffer.alloc(bavail * bsize - 256 * 1024));
+      const full = fillDisk(disk, 256 * 1024);
       scene.trickle();
       const said = { cause: /disk of m2 is full/, remedy: /Free or add disk space/ };
-      return { kind: "diskFull", member: "m2", ...said, follow: () => rmSync(filler) };
+      return { kind: "diskFull", member: "m2", ...said, follow: full.end };
     },
   },
 ]);

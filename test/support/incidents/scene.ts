@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "../../../src/client/client.ts";
 import type { FindingKind } from "../../../src/reports/doctor-report.ts";
+import { assertAlive, Checker } from "../checker.ts";
 import { Cluster, type ClusterOptions, type Member } from "../cluster.ts";
 import { Sickness } from "../sickness.ts";
-import { until } from "../tools.ts";
 import { command } from "../command-io.ts";
 
 /** For anything that a busy machine delays. */
@@ -55,6 +55,7 @@ export function series<Props>(
 ): Series {
   const play: Series["play"] = (parent, check) =>
     setting(parent, async (scene, props) => {
+      if (scene.cluster.members.every(({ running }) => running)) await scene.verify();
       for (const [at, { title, stage }] of incidents.entries())
         await check(title, scene, async () => {
           const staged = await stage(scene, props);
@@ -66,7 +67,7 @@ export function series<Props>(
   return { name, incidents, play };
 }
 
-type Options = Partial<Omit<ClusterOptions, "flagsOf">>;
+type Options = Partial<ClusterOptions>;
 
 export class Scene {
   readonly cluster: Cluster;
@@ -74,12 +75,13 @@ export class Scene {
   ctlFlags: readonly string[];
   /** Disposed of when the current incident is over, also if it fails. */
   cleanup: AsyncDisposableStack = new AsyncDisposableStack();
-  readonly #ownFlags: OwnFlags;
+  /** Null for a cluster that needs a login, or takes no writes. */
+  checker: Checker | null;
 
-  constructor(cluster: Cluster, ownFlags: OwnFlags) {
+  constructor(cluster: Cluster) {
     this.cluster = cluster;
     this.ctlFlags = cluster.tls?.clientFlags ?? [];
-    this.#ownFlags = ownFlags;
+    this.checker = new Checker(cluster.members);
   }
 
   get args(): string[] {
@@ -136,47 +138,22 @@ export class Scene {
     }
   }
 
-  /** Returns the leader's URL. All of these members must be running. */
-  async awaitLeaderAmong(...members: readonly Member[]): Promise<string> {
-    const client = this.clientOf(...members);
-    let leading = "";
-    await until("a member leads", WAIT_MS, async () => {
-      leading = await client.maintenance.leader().catch(() => "");
-      return leading !== "";
-    });
-    return leading;
-  }
-
-  /** The leader, and then the others. */
-  async roles(): Promise<[leader: Member, follower: Member, other: Member]> {
-    const { members } = this.cluster;
-    const leading = await this.awaitLeaderAmong(...members);
-    const isLeader = ({ endpoint }: Member): number => Number(leading.endsWith(endpoint));
-    const [leader, follower, other] = members.toSorted((a, b) => isLeader(b) - isLeader(a));
-    assert.ok(leader && follower && other);
-    return [leader, follower, other];
-  }
-
   /** Shuts the member down if it runs, and starts it with these flags besides the usual ones. Does not wait until it serves. */
   async start(member: Member, ...flags: readonly string[]): Promise<void> {
     await member.stop("SIGTERM");
-    this.setFlags(member, ...flags);
-    this.cluster.restart(member);
-  }
-
-  /** For its next start. */
-  setFlags(member: Member, ...flags: readonly string[]): void {
-    this.#ownFlags.set(this.cluster.members.indexOf(member), flags);
-  }
-
-  async restart(member: Member, ...flags: readonly string[]): Promise<void> {
-    await this.start(member, ...flags);
-    await member.awaitHealthy(WAIT_MS);
+    this.cluster.restart(member, ...flags);
   }
 
   async idOf(member: Member): Promise<string> {
     const rows = (await this.ctl("member", "list", "--consistency=s")).split("\n");
     return rows.find((row) => row.includes(`${member.peerUrl},`))?.split(",")[0] ?? "";
+  }
+
+  /** No incident or remedy so far has lost a write. Every member gets further ones, which the next call expects too. */
+  async verify(): Promise<void> {
+    assertAlive(this.cluster.members);
+    await this.checker?.write();
+    await this.checker?.verify();
   }
 
   async isServing(): Promise<boolean> {
@@ -190,20 +167,16 @@ export class Scene {
   }
 }
 
-/** By the member's index. */
-type OwnFlags = Map<number, readonly string[]>;
-
 /** Starts no member. */
 export async function prepare(parent: string, options: Options): Promise<Scene> {
-  const own: OwnFlags = new Map();
-  return new Scene(await Cluster.prepare(completed(parent, options, own)), own);
+  return new Scene(await Cluster.prepare(completed(parent, options)));
 }
 
 export function plain(options: Options): Setting<null> {
   return async (parent, body) => {
     const scene = await prepare(parent, options);
     await scene.cluster.use(async ({ members }) => {
-      await Promise.all(members.map((member) => scene.restart(member)));
+      await Promise.all(members.map((member) => scene.cluster.bounce(member)));
       await body(scene, null);
     });
   };
@@ -213,14 +186,12 @@ export function plain(options: Options): Setting<null> {
 export const STABLE: Setting<null> = plain({ flags: ["--election-timeout=5000"] });
 
 export function sick(options: Options): Setting<Sickness> {
-  return (parent, body) => {
-    const own: OwnFlags = new Map();
-    return Sickness.use(completed(parent, options, own), (sickness, cluster) =>
-      body(new Scene(cluster, own), sickness),
+  return (parent, body) =>
+    Sickness.use(completed(parent, options), (sickness, cluster) =>
+      body(new Scene(cluster), sickness),
     );
-  };
 }
 
-function completed(parent: string, options: Options, own: OwnFlags): ClusterOptions {
-  return { product: "quorate", members: 3, parent, ...options, flagsOf: (at) => own.get(at) ?? [] };
+function completed(parent: string, options: Options): ClusterOptions {
+  return { product: "quorate", members: 3, parent, ...options };
 }

@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { tmpdir } from "node:os";
 import type { Member } from "../cluster.ts";
+import { leaderFirst } from "../members.ts";
 import type { Fault, Sickness } from "../sickness.ts";
 import { type Incident, type Scene, type Series, series, sick, type Staged } from "./scene.ts";
 
@@ -26,7 +27,7 @@ function on(
   expected: Expected,
 ): Incident<Sickness>["stage"] {
   return async (scene, sickness) => {
-    const [leader, follower] = await scene.roles();
+    const [leader, follower] = await leaderFirst(scene.cluster);
     const member = role === "leader" ? leader : follower;
     return { ...expected, member: member.name, follow: begin(scene, sickness, [member], fault) };
   };
@@ -139,7 +140,7 @@ export const SICK_LINKS: Series = series("sick links", sick({}), [
   {
     title: "the link between the leader and one follower is cut",
     async stage(scene, sickness) {
-      const [leader, follower] = await scene.roles();
+      const [leader, follower] = await leaderFirst(scene.cluster);
       const follow = begin(scene, sickness, [follower], { kind: "cut", peer: leader });
       const ends = [leader.name, follower.name].toSorted().join(" and ");
       const cause = new RegExp(`between ${ends} has been cut`);
@@ -150,7 +151,7 @@ export const SICK_LINKS: Series = series("sick links", sick({}), [
     title: "a follower's links are too thin for the load",
     alerts: ["FollowerFarBehind"],
     async stage(scene, sickness) {
-      const [leader, follower] = await scene.roles();
+      const [leader, follower] = await leaderFirst(scene.cluster);
       const follow = begin(scene, sickness, [follower], { kind: "thin", kbitPerSecond: 250 });
       const client = scene.clientOf(leader);
       scene.repeat(1, () => client.kv.put("large", randomBytes(4_000)), 50);

@@ -23,13 +23,15 @@ const withStandby: Setting<Pair> = async (parent, body) => {
   await first.cluster.use(async () => {
     await start(first);
     await first.ctl("user", "add", "root:secret");
-    second.setFlags(second.cluster.member(0), followFlag(first.cluster), ...login);
+    const flags = [followFlag(first.cluster), ...login];
     const meanwhile = async (): Promise<void> => {
       await first.ctl("auth", "enable");
     };
-    await startStandby(first.cluster, { kind: "quorate", cluster: second.cluster, meanwhile });
+    const { cluster } = second;
+    await startStandby(first.cluster, { kind: "quorate", cluster, flags, meanwhile });
+    second.checker = null;
     for (const scene of [first, second]) scene.ctlFlags = [ROOT];
-    await second.cluster.use(() => body(second, { other: first, passwordFile, start }));
+    await cluster.use(() => body(second, { other: first, passwordFile, start }));
   });
 };
 

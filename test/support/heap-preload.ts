@@ -1,13 +1,12 @@
 /**
- * Preloaded into a member with `node --import`. On SIGUSR2 the member collects its garbage, and writes the number of live objects
- * of each class to `<data-dir>.census`. It goes by the names of the classes, because a bundle does not export them.
+ * Preloaded into a member with `node --import`. On SIGUSR2 the member collects its garbage, and writes the answer to the question
+ * in this module's URL to `<data-dir>.heap`.
  */
 import { renameSync, writeFileSync } from "node:fs";
 import { Session } from "node:inspector/promises";
 import { isMainThread } from "node:worker_threads";
-
-const flag = "--data-dir=";
-const dataDir = process.argv.find((word) => word.startsWith(flag))?.slice(flag.length);
+import { collectGarbage } from "../../src/process/collect-garbage.ts";
+import { DATA_DIR } from "./preloaded-member.ts";
 
 /** Runs on the array of all objects. It reads descriptors, so that no getter runs. */
 const COUNT = `function () {
@@ -22,7 +21,8 @@ const COUNT = `function () {
   return JSON.stringify([...counts]);
 }`;
 
-async function takeCensus(file: string): Promise<void> {
+/** Counts the live objects of each class. It goes by the names of the classes, because a bundle does not export them. */
+async function takeCensus(): Promise<string> {
   const session = new Session();
   session.connect();
   const root = await session.post("Runtime.evaluate", { expression: "Object.prototype" });
@@ -35,9 +35,20 @@ async function takeCensus(file: string): Promise<void> {
     functionDeclaration: COUNT,
   });
   session.disconnect();
-  writeFileSync(`${file}.new`, String(result.value));
+  return String(result.value);
+}
+
+function measureBytes(): string {
+  collectGarbage();
+  const { heapUsed, external } = process.memoryUsage();
+  return String(heapUsed + external);
+}
+
+async function answer(file: string): Promise<void> {
+  const text = import.meta.url.endsWith("?census") ? await takeCensus() : measureBytes();
+  writeFileSync(`${file}.new`, text);
   renameSync(`${file}.new`, file);
 }
 
-if (isMainThread && dataDir !== undefined)
-  process.on("SIGUSR2", () => void takeCensus(`${dataDir}.census`));
+if (isMainThread && DATA_DIR !== undefined)
+  process.on("SIGUSR2", () => void answer(`${DATA_DIR}.heap`));

@@ -1,4 +1,4 @@
-/** What a member has acknowledged to its only client, which sends one request at a time. */
+/** What members have acknowledged to a client that sends one request at a time, and is the only writer below its prefix. */
 import assert from "node:assert/strict";
 
 /** Keys with their new values; null for one that is deleted. */
@@ -10,16 +10,19 @@ export interface Found {
 }
 
 export class Ledger {
+  readonly prefix: string;
   #values = new Map<string, Buffer>();
   /** The request without an answer. It has happened as a whole, or not at all. */
   #unanswered: Writes = new Map();
   revision = 0;
   compactRevision = 0;
-  /** Whether a restore has reported success. */
-  isRestored = false;
+
+  constructor(prefix = "") {
+    this.prefix = prefix;
+  }
 
   copy(): Ledger {
-    const copy = new Ledger();
+    const copy = new Ledger(this.prefix);
     copy.#values = new Map(this.#values);
     copy.revision = this.revision;
     copy.compactRevision = this.compactRevision;

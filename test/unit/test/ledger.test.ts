@@ -1,7 +1,7 @@
-/** The judge of the sweep rejects what a member must not do, and nothing else. */
+/** The ledger of acknowledged writes rejects what a member must not do, and nothing else. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type Found, Ledger } from "../../../process/sweep/ledger.ts";
+import { type Found, Ledger } from "../../support/ledger.ts";
 
 function values(...keys: string[]): Map<string, Buffer> {
   return new Map(keys.map((key) => [key, Buffer.from(key)]));
@@ -20,7 +20,7 @@ function interrupted(): Ledger {
   return ledger;
 }
 
-describe("the ledger of the sweep", () => {
+describe("the ledger", () => {
   it("rejects a lost write, half of a request, and a lower revision", () => {
     interrupted().check(found(2, "a"));
     assert.throws(() => interrupted().check(found(2)), /keys differ/);
