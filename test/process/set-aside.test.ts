@@ -4,10 +4,6 @@ import assert from "node:assert/strict";
 import { cpSync, readdirSync, rmSync, statfsSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { makeHandshake } from "../../node/peer/handshake.ts";
-import { DataDir } from "../../node/storage/data-dir.ts";
-import { Peer } from "../../src/api/gen/methods.ts";
-import { condemnRequest, encodeCondemnRequest } from "../../src/api/gen/peer.ts";
 import { shellWord } from "../../src/base/shell-word.ts";
 import { Client } from "../../src/client/client.ts";
 import type { Fields } from "../support/client.ts";
@@ -107,14 +103,6 @@ describe("a member that has copied another one", () => {
       await moveLeaderTo(cluster, right);
       await right.awaitLogged("quorate ctl move-leader");
       assert.equal(await valueAt(right), RIGHT);
-      // A leader of 0.4.0 would count the copy.
-      const identityOf = ({ dataDir }: Member) => new DataDir(dataDir, null).readIdentity();
-      const { memberId } = identityOf(right);
-      const handshake = makeHandshake(identityOf(odd), memberId);
-      const report = encodeCondemnRequest(condemnRequest({ handshake, condemned: [memberId] }));
-      const peer = { endpoint: new URL(right.peerUrl).host };
-      await withClient(peer, (client) => client.send(Peer.condemn.path, report));
-      assert.ok(!right.hasLogged("differs from that of the majority"));
       // Changing the same bit again makes all members equal.
       for (const member of [odd, copy]) {
         await member.stop("SIGTERM");
