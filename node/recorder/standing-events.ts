@@ -81,13 +81,20 @@ export class StandingEvents {
   #noteBacklogs(): void {
     const { config, loop, machine, memory, watch } = this.#context;
     const { buffer } = machine;
-    const noteBudget = (cause: EventCauses["backlog"], bytes: number, limitBytes: number): void => {
-      const isFull = bytes > limitBytes * BUDGET_SHARE;
+    const noteBudget = (
+      cause: EventCauses["backlog"],
+      bytes: number,
+      limitBytes: number,
+      isAwaited = false,
+    ): void => {
+      const isFull = isAwaited || bytes > limitBytes * BUDGET_SHARE;
       this.#note(cause, isFull ? { kind: "backlog", cause, bytes, limitBytes } : null);
     };
     noteBudget("proposals", memory.calls.bytes, memory.calls.bytesMax);
     noteBudget("storeBuffer", buffer.memoryBytes, config.storeBufferBytes);
-    noteBudget("responses", memory.responses.bytes, memory.responses.bytesMax);
+    // One client waits when its share is used up, long before the whole budget is.
+    const { responses } = memory;
+    noteBudget("responses", responses.bytes, responses.bytesMax, responses.isNeeded);
 
     const noteQueue = (cause: EventCauses["backlog"], count: number, countMax: number): void =>
       this.#note(cause, count > countMax ? { kind: "backlog", cause, count } : null);

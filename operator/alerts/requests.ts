@@ -75,8 +75,9 @@ export const REQUEST_ALERTS: readonly Alert[] = [
     alert: "QuorateBudgetNearlyFull",
     severity: "warning",
     for: "5m",
-    expr: `quorate_budget_used_bytes{${MEMBERS}, budget!~"${OFTEN_FULL}"} / quorate_budget_limit_bytes{${MEMBERS}} > 0.9`,
-    summary: "A memory budget is nearly full.",
+    expr: `quorate_budget_used_bytes{${MEMBERS}, budget!~"${OFTEN_FULL}"} / quorate_budget_limit_bytes{${MEMBERS}} > 0.9
+or quorate_budget_waiting{${MEMBERS}, budget="responses"} > 0`,
+    summary: "A memory budget, or a client's share of it, is nearly full.",
     description:
       "When it is full, calls wait for their turns. Slow down the clients, " +
       "read ranges in pages, or raise the budget.",

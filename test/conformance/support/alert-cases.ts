@@ -321,6 +321,14 @@ const REQUESTS: readonly AlertCase[] = [
     labels: { ...A, budget: "proposals" },
   },
   {
+    alert: "QuorateBudgetNearlyFull",
+    severities: WARNING,
+    at: "10m",
+    fires: { 'quorate_budget_waiting{instance="a", budget="responses"}': "12x60" },
+    quiet: { 'quorate_budget_waiting{instance="a", budget="responses"}': "0x60" },
+    labels: { ...A, budget: "responses" },
+  },
+  {
     alert: "QuorateApplyBehind",
     severities: WARNING,
     at: "3m",

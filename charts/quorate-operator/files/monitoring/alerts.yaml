@@ -249,11 +249,12 @@ groups:
       - alert: QuorateBudgetNearlyFull
         expr: |
           quorate_budget_used_bytes{job=~".*(etcd|quorate).*|.+/.+", budget!~"disk-reads|read-ahead|raft-cache|value-cache"} / quorate_budget_limit_bytes{job=~".*(etcd|quorate).*|.+/.+"} > 0.9
+          or quorate_budget_waiting{job=~".*(etcd|quorate).*|.+/.+", budget="responses"} > 0
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: A memory budget is nearly full.
+          summary: A memory budget, or a client's share of it, is nearly full.
           description: When it is full, calls wait for their turns. Slow down the clients, read ranges in pages, or raise the
             budget.
       - alert: QuorateApplyBehind
