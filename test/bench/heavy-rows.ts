@@ -55,8 +55,8 @@ const SLOW: ReadonlySet<string> = new Set(["slow-readers", "slow-uploads"]);
 export type Outcomes = Partial<Record<"a" | "b" | "release", Outcome>>;
 
 /**
- * On two cores of an AMD EPYC, the import misses its floor for the rate. On slower processors, the rows with 5,000 puts, many
- * lists, and new connections can miss their floors too.
+ * On two cores of an AMD EPYC, the import misses its floor for the rate. The rows with 5,000 puts, many lists, and new
+ * connections can miss their floors too.
  */
 export function missedFloors(load: string, { a, b, release }: Outcomes): string[] {
   if (a === undefined) return [];
