@@ -1,4 +1,7 @@
-/** Waits for what `npm run deploy` has created, and prints each change of its state. */
+/**
+ * Waits for what `npm run deploy` has created, and prints each change of its state. `kubectl wait` and `kubectl rollout status`
+ * cannot replace this: if a node cannot pull the image, they wait until their timeout, and then name no cause.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { findCondition } from "../api/conditions.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
