@@ -65,6 +65,17 @@ async function assertClosed(member: Member): Promise<void> {
   }
 }
 
+it("a peer that is rejected again and again gets each answer, but does not fill the log", async () => {
+  await withMembers(1, [], async (cluster) => {
+    const lone = cluster.member(0);
+    const greeting = greetings(lone, 1n).get(Peer.stream.path) ?? Buffer.alloc(0);
+    for (let attempt = 0; attempt < 100; attempt++)
+      assert.match(await answerOf(lone, Peer.stream.path, greeting), ALONE);
+    const lines = lone.timesLogged("rejected the connection of a peer");
+    assert.ok(lines > 0 && lines <= 60, `${lines} lines`);
+  });
+});
+
 it("a lone member serves no peer, before it has had one and afterward, but tells a removed one so", async () => {
   await withMembers(1, [ADDS_AT_ONCE], async (cluster) => {
     const lone = cluster.member(0);

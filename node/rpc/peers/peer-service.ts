@@ -50,6 +50,7 @@ import { QUORATE_VERSION } from "../../runtime/version.ts";
 import { hasChecksum, withChecksum } from "../../peer/checksum.ts";
 import { fromWire } from "../../peer/codec.ts";
 import { makeHandshake, PROTOCOL_MAX, PROTOCOL_MIN } from "../../peer/handshake.ts";
+import { LogLimit } from "../../tls/log-limit.ts";
 import { checkedMethod } from "./checked-method.ts";
 import { type RebuildLoad, RebuildStream } from "./rebuild-service.ts";
 import {
@@ -82,6 +83,7 @@ export function buildPeerRouter(
   clients: Router,
 ): Router {
   const rebuildLoad: RebuildLoad = { streams: 0 };
+  const logLimit = new LogLimit();
   const leaderOnly = <Request, Response>({ run }: LeaderRpc<Request, Response>) =>
     unary<Request, Response>((request) => {
       // An outvoted leader must not answer from its store, and is about to transfer leadership.
@@ -89,7 +91,7 @@ export function buildPeerRouter(
       return run(context, request);
     });
   const builders: { [Name in keyof typeof Peer]: HandlerBuilder<(typeof Peer)[Name]> } = {
-    stream: stream((call) => new PeerStream(context, call)),
+    stream: stream((call) => new PeerStream(context, call, logLimit)),
     snapshot: stream((call) => snapshots.open(call)),
     rebuild: stream((call) => new RebuildStream(context, call, rebuildLoad)),
     leaseRenew: unary((request) => renewLeases(context, request)),
@@ -193,12 +195,15 @@ function encoderFor<Response>(
 class PeerStream implements StreamReceiver {
   readonly #context: RpcContext;
   readonly #call: StreamCall;
+  /** Shared by all streams, because a rejected peer opens a new one several times a second. */
+  readonly #logLimit: LogLimit;
   /** The peer's last accepted handshake; null before the first, and after the stream has closed. */
   #peerHandshake: Handshake | null = null;
 
-  constructor(context: RpcContext, call: StreamCall) {
+  constructor(context: RpcContext, call: StreamCall, logLimit: LogLimit) {
     this.#context = context;
     this.#call = call;
+    this.#logLimit = logLimit;
   }
 
   onMessage(message: Uint8Array): void {
@@ -280,7 +285,8 @@ class PeerStream implements StreamReceiver {
       this.#context.links.onPeerHandshake(theirs, this);
       return;
     }
-    logger.warn({ peer: from, reason: error }, "rejected the connection of a peer");
+    if (this.#logLimit.admits())
+      logger.warn({ peer: from, reason: error }, "rejected the connection of a peer");
     this.#end(Status.failedPrecondition, error);
   }
 }
