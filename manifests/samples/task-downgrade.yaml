@@ -8,4 +8,4 @@ spec:
   clusterRef:
     name: kv
   downgrade:
-    version: 0.4.0
+    version: 0.5.0
