@@ -173,7 +173,7 @@ export const STALLED_REASONS = {
   ),
   UnsupportedVersion: info(
     "The members run a release before 0.5.0, or the spec of a new cluster names one. The operator renews certificates and takes backups, but it applies no new spec, runs no task, and repairs no member.",
-    "Go back to the previous operator and upgrade the members to 0.5.0 first, or restore a backup into a new cluster.",
+    "Install the operator of 0.5.0 and upgrade the members to 0.5.0 first, or restore a backup into a new cluster.",
   ),
   PodNotStopped: info(
     "A deleted pod is stuck terminating, usually because its machine is off. Kubernetes does not start a replacement until it is gone.",

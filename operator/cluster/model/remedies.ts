@@ -108,7 +108,7 @@ export const REMEDIES = {
   goToVersion: (minor: string): string => `go to ${minor} first`,
   useSupportedVersion: (oldest: string): string => `specify ${oldest} or later`,
   useEarlierOperator: (oldest: string): string =>
-    `go back to the previous operator, and upgrade the members to ${oldest} first`,
+    `install the operator of ${oldest}, and upgrade the members to ${oldest} first`,
   allowDowngrade: (): string => "first create a downgrade QuorateTask for that version",
   setVersion: (): string => "set spec.version to that version",
   useLayout: (layouts: string): string => `use ${layouts}`,

@@ -79,12 +79,12 @@ it("the command for a cluster with a digest removes the digest, which would win 
   assert.match(text, /\{"version":"0\.6\.0-abc","image":\{"digest":null\}\}/);
 });
 
-it("a cluster of an unsupported release is told to use the previous operator", () => {
+it("a cluster of an unsupported release is told to use the operator of 0.5.0", () => {
   const status = { image: "registry.example/quorate:0.4.0" };
   const texts = describeMemberUpgrades(
     { name: "kind", command: (words) => ["kubectl", ...words] },
     [{ metadata: { namespace: "data", name: "kv" }, status }],
     IMAGE,
   );
-  assert.match(texts.join(), /^\nThe cluster data\/kv runs 0\.4\.0, .* the previous operator/);
+  assert.match(texts.join(), /^\nThe cluster data\/kv runs 0\.4\.0, .* the operator of 0\.5\.0/);
 });
