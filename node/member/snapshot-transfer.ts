@@ -166,8 +166,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     if (header.mark.index > machine.appliedIndex)
       return header.resumes ? "" : this.#checkRoom(header.size);
     // This member does not need the data, but the leader must learn that. So the position is offered anyway, and Raft replies
-    // with this member's progress (unless the position shows that the two logs have diverged). Without that reply, a leader of
-    // release 0.1.0 would keep sending snapshots to a member that was rebuilt from its peers.
+    // with this member's progress (unless the position shows that the two logs have diverged).
     const { index, term } = header.mark;
     this.#offer(header, { index, term, membership: machine.membership() } as SnapshotPosition);
     return "the snapshot is not newer than this member's data";
