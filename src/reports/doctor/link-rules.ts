@@ -57,7 +57,7 @@ export const LINK_CAUSES = {
   rejecting: {
     what: "the peer rejects the member",
     remedy:
-      "If a member has another cluster's data or an old copy of its disk, give it the right disk or replace it (docs/recovery.md).",
+      "If the reason names two versions, upgrade as it says (docs/upgrade.md). If a member has another cluster's data or an old copy of its disk, give it the right disk or replace it (docs/recovery.md).",
   },
   dnsFailing: {
     what: "DNS did not answer",

@@ -172,6 +172,11 @@ describe("a cut whose cause changes", () => {
     assert.match(findings(...events)[0].remedy, /DNS servers.*right disk.*Replace a certificate/);
   });
 
+  it("advises an upgrade before a replacement if a peer rejects the member", () => {
+    const [{ remedy }] = findings(seen(60, 0, "rejecting", { reason: "runs Quorate 0.4.0" }));
+    assert.match(remedy, /docs\/upgrade\.md.*replace it/);
+  });
+
   it("has no failures of TLS from another member or another time", () => {
     const others = [episode("c", REJECTED, 60), episode("a", REJECTED, 20, 70)];
     assert.deepEqual(recordsOf(seen(60, 0, "silent"), ...others), ["a to b: no answer (60 s)"]);
