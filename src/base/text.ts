@@ -106,6 +106,13 @@ export class LineDecoder {
     return this.#lines.pop() ?? null;
   }
 
+  /** Lets `next` return the lines that end with only a carriage return. Call it at the end of the input, once `next` returns null. */
+  end(): void {
+    const lines = this.last().split("\n");
+    this.#text = lines.pop() ?? "";
+    this.#lines = lines.reverse();
+  }
+
   /** Returns the text after the last line feed. Call it at the end of the input, once `next` returns null. */
   last(): string {
     this.#decode(this.take(), false);

@@ -81,10 +81,12 @@ export class Input {
 
   /** Returns the next line. At the end of the input, returns the text after the last newline, with `isWhole` false. */
   async #lineOrRest(): Promise<{ readonly text: string; readonly isWhole: boolean }> {
-    for (;;) {
+    for (let isOpen = true; ;) {
       const text = this.#buffered.next();
       if (text !== null) return { text, isWhole: true };
-      if (!(await this.#receive())) return { text: this.#buffered.last(), isWhole: false };
+      if (!isOpen) return { text: this.#buffered.last(), isWhole: false };
+      isOpen = await this.#receive();
+      if (!isOpen) this.#buffered.end();
     }
   }
 

@@ -58,6 +58,13 @@ describe("the input of quorate ctl", () => {
       await assertWritten(await ctl("txn", bytes), form);
   });
 
+  it("txn and the prompts for a password read lines that end with only a carriage return", async () => {
+    await assertWritten(await ctl("txn", "\rput /a café\rput /b 2\r\r\r"), "txn");
+    assert.match((await ctl("txn", "\rput /a café\r\rput /b")).stderr, /EOF/);
+    assert.equal((await ctl("get / --prefix")).stdout, "");
+    assert.equal((await ctl("user add twice", "pw\rpw\r")).stdout, "User twice created\n");
+  });
+
   it("load and txn write nothing of an input with a mistake, and name it", async () => {
     const cases = [
       [Buffer.from(keys, "latin1"), /input: line 1 is not UTF-8 text: save it as UTF-8/],
