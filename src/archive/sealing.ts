@@ -187,6 +187,12 @@ function nonceOf(blockNumber: number, place: "earlier" | "last"): Buffer {
 }
 
 function parseKey(encoded: string, lineNumber: number): SealingKey {
+  // PowerShell's `>>` appends UTF-16 to any file. The key may be in use, so the advice to create another would be wrong.
+  if (/\P{ASCII}/u.test(encoded))
+    throw new QuorateError(
+      "configuration",
+      `line ${lineNumber} has characters that no key has: save the whole file as UTF-8`,
+    );
   const isHex = /^[0-9a-fA-F]{64}$/.test(encoded);
   const isBase64 = /^[A-Za-z0-9+/]{43}=?$/.test(encoded);
   if (!isHex && !isBase64)

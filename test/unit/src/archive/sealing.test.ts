@@ -7,6 +7,7 @@ import {
   SEALED_HEAD_BYTES,
   Sealer,
 } from "../../../../src/archive/sealing.ts";
+import { decodeLoosely } from "../../../../src/base/text.ts";
 
 const BLOCK = 64 * 1024;
 const [KEY, OTHER] = parseSealingKeys(
@@ -88,5 +89,16 @@ describe("a key file", () => {
       );
     }
     assert.throws(() => parseSealingKeys(`${"ab".repeat(32)}\nsecret`), /line 2 is not a key/);
+  });
+
+  it("names the encoding as the cause if a key was appended in another one", () => {
+    const line = `${"ab".repeat(32)}\r\n`;
+    const [narrow, wide] = [Buffer.from(line), Buffer.from(`\ufeff${line}`, "utf16le")];
+    for (const bytes of [Buffer.concat([narrow, wide]), Buffer.concat([wide, narrow])]) {
+      assert.throws(
+        () => parseSealingKeys(decodeLoosely(bytes)),
+        /line 2 has characters that no key has: save the whole file as UTF-8/,
+      );
+    }
   });
 });
