@@ -16,7 +16,7 @@ import {
 import { Agent, type Dispatcher, Pool, ProxyAgent, buildConnector } from "undici";
 import { QuorateError } from "../../src/base/errors.ts";
 import { decodeText } from "../../src/base/text.ts";
-import { readUserBytes } from "../../src/base/user-file.ts";
+import { decodePemFile, readUserBytes } from "../../src/base/user-file.ts";
 import type { Time } from "../../src/process/time.ts";
 
 /** Files are read again at this interval, so that a new token or CA is used before the old one is rejected. */
@@ -81,6 +81,10 @@ class RecordingConfig extends KubeConfig {
     cluster: Cluster | null,
     options: AgentOptions,
   ): DispatcherOptions {
+    for (const name of ["ca", "cert", "key"] as const) {
+      const file = options[name];
+      if (Buffer.isBuffer(file)) options[name] = decodePemFile(file);
+    }
     this.recorded = super.createDispatcherOptions(cluster, options);
     return { type: "none" };
   }

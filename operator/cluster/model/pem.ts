@@ -1,6 +1,7 @@
 /** Reads certificates from Secrets, and checks who has signed them. Certificates are passed around as PEM texts. */
 import { X509Certificate, hash } from "node:crypto";
 import { decodeLoosely } from "../../../src/base/text.ts";
+import { decodePemFile } from "../../../src/base/user-file.ts";
 import type { Secret } from "./kube-types.ts";
 
 export interface Pair {
@@ -44,7 +45,7 @@ export function pairIn(secret: Secret | null | undefined, prefix = "tls"): Pair 
 
 /** The certificates under a key of a Secret. */
 export function certificatesIn(secret: Secret | null | undefined, key: string): string[] {
-  return splitBundle(textOf(secret, key) ?? "");
+  return splitBundle(decodePemFile(Buffer.from(secret?.data?.[key] ?? "", "base64")).toString());
 }
 
 /** The certificates of a PEM text, each ending with one newline. */

@@ -2,7 +2,7 @@
 /** The client with a server that fails or hangs. What holds for healthy ones is checked in test/model/operator/contract. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { createSecureServer } from "node:http2";
 import { type AddressInfo, connect } from "node:net";
 import { pipeline } from "node:stream";
@@ -24,6 +24,12 @@ describe("the client", () => {
     await stub.listen();
   });
   afterEach(() => stub.close());
+
+  it("reads a CA file in UTF-16", async () => {
+    const path = stub.pki.path("ca.pem");
+    writeFileSync(path, `\ufeff${readFileSync(path, "utf8")}`, "utf16le");
+    assert.equal((await stub.client().get(CONFIG_MAP, REF)).metadata.name, "a");
+  });
 
   it("reuses its connections: hundreds of calls, five at a time, need only a few TLS handshakes", async () => {
     const client = stub.client();
