@@ -106,7 +106,7 @@ export class LineDecoder {
     return this.#lines.pop() ?? null;
   }
 
-  /** Lets `next` return the lines that end with only a carriage return. Call it at the end of the input, once `next` returns null. */
+  /** Lets `next` return the lines that end with only a carriage return. Call it when `next` returns null at the end of input. */
   end(): void {
     const lines = this.last().split("\n");
     this.#text = lines.pop() ?? "";
