@@ -300,7 +300,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "NOSPACE is cleared while a database is full",
     theme: "volumes",
-    first: 82,
+    first: 148,
     edits: [
       [
         "operator/cluster/plan/repair/space-repair.ts",

@@ -261,8 +261,11 @@ export class Judges {
   onDisarm({ alarm }: RaisedAlarm, since: number): void {
     if (alarm !== "NOSPACE") return;
     this.look();
+    // The process of a removed member may still run.
+    const isMember = (pod: string): boolean =>
+      this.#world.lineageOf(pod)?.seats.some(({ url }) => isAt(url, pod)) === true;
     for (const [pod, fullSince] of this.#fullSince)
-      if (fullSince <= since)
+      if (fullSince <= since && isMember(pod))
         this.breach("space", `NOSPACE was ended while the database of ${pod} is full`);
   }
 
