@@ -67,9 +67,11 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     failure: /keys differ from what was acknowledged/,
   },
   "unsynced-rename": {
-    file: "src/process/replace-file.ts",
-    find: "renameSync(draftOf(path), path);",
-    replace: "renameSync(draftOf(path), path); return;",
+    // The placeholder is created after the last rename, and syncs the same directory. So its sync has to go too.
+    file: "src/process/sync-directory.ts",
+    find: "fsyncSync(directory);",
+    replace:
+      'if (!/adoptDraftNow|writePlaceholder/.test(new Error().stack ?? "")) fsyncSync(directory);',
     phase: "first-start",
     cases: /:write:.*:cut$/,
     failure: /(?:whose data directory|IDENTITY) is missing/,
