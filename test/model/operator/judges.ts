@@ -172,7 +172,7 @@ export class Judges {
       if (fencedByUser !== true || this.#fencedAt.has(pod)) continue;
       this.#fencedAt.set(pod, this.#world.time.now());
       const lineage = this.#world.lineageOf(pod);
-      const seat = lineage?.seats.find(({ url }) => isAt(url, pod));
+      const seat = this.#seatOf(pod);
       if (lineage === null || seat === undefined) continue;
       // Wrong data must not be served or copied, even if a member of the majority has failed since the vote.
       const isOutvoted = journal.comparison?.mismatch?.outvoted.includes(seat.id) === true;
@@ -185,7 +185,7 @@ export class Judges {
   onDeletePod(pod: string, since: number): void {
     this.look();
     const lineage = this.#world.lineageOf(pod);
-    const seat = lineage?.seats.find(({ url }) => isAt(url, pod));
+    const seat = this.#seatOf(pod);
     if (seat !== undefined && (this.#fencedAt.get(pod) ?? Number.POSITIVE_INFINITY) < since)
       this.breach("fence", `the pod ${pod} was deleted although a user has fenced it`);
     if (
@@ -245,7 +245,7 @@ export class Judges {
   onDefragment(pod: string, since: number): void {
     this.look();
     const lineage = this.#world.lineageOf(pod);
-    const seat = lineage?.seats.find(({ url }) => isAt(url, pod));
+    const seat = this.#seatOf(pod);
     // With two voters, defragmentation always interrupts the quorum.
     if (lineage === null || seat === undefined || votersOf(lineage).length < 3) return;
     this.#mayLose("operator-9", {
@@ -262,11 +262,13 @@ export class Judges {
     if (alarm !== "NOSPACE") return;
     this.look();
     // The process of a removed member may still run.
-    const isMember = (pod: string): boolean =>
-      this.#world.lineageOf(pod)?.seats.some(({ url }) => isAt(url, pod)) === true;
     for (const [pod, fullSince] of this.#fullSince)
-      if (fullSince <= since && isMember(pod))
+      if (fullSince <= since && this.#seatOf(pod) !== undefined)
         this.breach("space", `NOSPACE was ended while the database of ${pod} is full`);
+  }
+
+  #seatOf(pod: string): Seat | undefined {
+    return this.#world.lineageOf(pod)?.seats.find(({ url }) => isAt(url, pod));
   }
 
   #lookAtSpace(now: number): void {
