@@ -43,7 +43,7 @@ COPY --from=build /opt/quorate/dist dist
 # what the image is for; afterwards it is nobody's to change.
 ENV NODE_COMPILE_CACHE=/opt/quorate/cache
 # The script is copied, because SELinux denies Podman a bind mount from the build context.
-COPY node/build/warm-cache.sh /
+COPY node/tooling/build/warm-cache.sh /
 RUN mkdir cache && chown 65532:65532 cache \
   && setpriv --reuid=65532 --regid=65532 --clear-groups --inh-caps=-all \
     sh -s "node node/bin/quorate.js" "node node/bin/quorate.js ctl" </warm-cache.sh \
@@ -52,7 +52,7 @@ RUN mkdir cache && chown 65532:65532 cache \
 FROM sources AS standalone
 ARG REVISION=
 RUN --mount=type=secret,id=npmrc --mount=type=secret,id=ca NPM_CONFIG_USERCONFIG=/run/secrets/npmrc QUORATE_REVISION=$REVISION \
-  node node/build/executable/main.ts /standalone
+  node node/tooling/build/executable/main.ts /standalone
 
 # The program has its own Node, so that of the base image goes. The links are hard, because installers copy etcdctl out of the image.
 FROM $NODE_IMAGE AS etcd-files
@@ -62,7 +62,7 @@ COPY --from=standalone /standalone/LICENSES.txt /usr/share/doc/quorate/
 COPY LICENSE /usr/share/doc/quorate/
 # Compiled code that every start reads. Node keys it by user and by the path of the program.
 ENV NODE_COMPILE_CACHE=/var/cache/quorate
-COPY node/build/warm-cache.sh /
+COPY node/tooling/build/warm-cache.sh /
 RUN mkdir -p /var/etcd /var/lib/etcd \
   && for name in etcd etcdctl etcdutl; do ln /usr/local/bin/quorate /usr/local/bin/$name; done \
   && sh /warm-cache.sh etcd etcdctl && rm /warm-cache.sh

@@ -12,10 +12,10 @@ import { notTextMessage } from "../src/base/words.ts";
 import { exactArguments, exactEnvironment } from "../src/process/exact-words.ts";
 import { endOnUnhandledSignals } from "../src/process/first-process.ts";
 import { commandFirst } from "./cli/is-command.ts";
-import { ignoreUnusedSignals } from "./runtime/end-signals.ts";
-import { NO_WARNINGS, V8_FLAGS } from "./runtime/node-flags.ts";
-import { programOf } from "./runtime/program.ts";
-import { ownArguments } from "./runtime/restart-process.ts";
+import { ignoreUnusedSignals } from "./base/runtime/end-signals.ts";
+import { NO_WARNINGS, V8_FLAGS } from "./base/runtime/node-flags.ts";
+import { programOf } from "./base/runtime/program.ts";
+import { ownArguments } from "./base/runtime/restart-process.ts";
 
 /** The environment variable that marks a process which has already restarted itself. */
 const RESTARTED_VARIABLE = "QUORATE_RUNTIME";
@@ -62,7 +62,7 @@ async function exitIfSettingIsNotText(): Promise<void> {
   for (const [name, value] of Object.entries(exactEnvironment())) {
     const [, suffix] = /^(?:ETCD|QUORATE)_(.*)/.exec(name) ?? [];
     if (suffix === undefined || value?.isWellFormed() !== false) continue;
-    const { FLAG_NAMES } = await import("./config/flags.ts");
+    const { FLAG_NAMES } = await import("./base/config/flags.ts");
     if (FLAG_NAMES.has(suffix.toLowerCase().replaceAll("_", "-")))
       message = `${name} must be valid UTF-8`;
   }

@@ -18,7 +18,7 @@ import {
   printHelp,
   type RunCommand,
 } from "./base/command-io.ts";
-import { asCalled, programOf } from "../runtime/program.ts";
+import { asCalled, programOf } from "../base/runtime/program.ts";
 import { isCommand } from "./is-command.ts";
 import type { OfflineCommand } from "./offline/command.ts";
 
@@ -165,7 +165,7 @@ export async function runCommand(args: readonly string[], io: CommandIo): Promis
   } catch (thrown) {
     if (io.isTerminal) io.stderr.write(CLEAR_LINE);
     if (io.signal.aborted) return ENDED_BY_SIGNAL;
-    const { explainDisk } = await import("../storage/disk-error.ts");
+    const { explainDisk } = await import("../replica/storage/disk-error.ts");
     const error = explainDisk(thrown, "a file that the command uses");
     if (!(error instanceof QuorateError)) throw error;
     io.stderr.write(`${programOf()} ${name}: ${error.message}\n`);

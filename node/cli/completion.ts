@@ -7,7 +7,7 @@ import {
   startingWith,
 } from "../../src/process/command-completion.ts";
 import type { Command } from "../../src/process/command.ts";
-import { FLAGS } from "../config/flags.ts";
+import { FLAGS } from "../base/config/flags.ts";
 import type { CommandIo } from "./base/command-io.ts";
 import { loadCommands } from "./commands.ts";
 import { SCRIPTS, scriptOf } from "./base/completion-scripts.ts";

@@ -2,8 +2,8 @@
 import { commandLines } from "../../src/process/command.ts";
 import { flagHelp } from "../../src/process/flag.ts";
 import { COMMANDS } from "./commands.ts";
-import { FLAG_SECTIONS } from "../config/flags.ts";
-import { programOf } from "../runtime/program.ts";
+import { FLAG_SECTIONS } from "../base/config/flags.ts";
+import { programOf } from "../base/runtime/program.ts";
 
 const NAME_COLUMNS = 36;
 

@@ -24,7 +24,7 @@ export async function commandFirst(args: readonly string[]): Promise<readonly st
   const { COMMANDS } = await import("./commands.ts");
   const commandNames = new Set(COMMANDS.map(({ words }) => words.split(" ")[0]));
   if (!args.some((arg) => commandNames.has(arg))) return null;
-  const { FLAG_NAMES } = await import("../config/flags.ts");
+  const { FLAG_NAMES } = await import("../base/config/flags.ts");
   for (let at = 0; at < args.length && args[at] !== "--"; at++) {
     const arg = args[at] ?? "";
     if (commandNames.has(arg)) {

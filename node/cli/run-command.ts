@@ -5,8 +5,8 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { exactEnvironment } from "../../src/process/exact-words.ts";
 import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
 import { type CommandIo, ENDED_BY_SIGNAL, type RunCommand } from "./base/command-io.ts";
-import { endBySignal, type EndSignal, onEndSignal } from "../runtime/end-signals.ts";
-import { type Program, programOf } from "../runtime/program.ts";
+import { endBySignal, type EndSignal, onEndSignal } from "../base/runtime/end-signals.ts";
+import { type Program, programOf } from "../base/runtime/program.ts";
 
 /** Loads the commands for each name under which the executable can be started. */
 const PROGRAMS: Readonly<Record<Program, () => Promise<RunCommand>>> = {

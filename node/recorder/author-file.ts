@@ -28,8 +28,8 @@ import { replaceFile } from "../../src/process/replace-file.ts";
 import type { Index } from "../../src/raft/types.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 import { AuthorSpans, SPAN_BYTES } from "./author-spans.ts";
-import type { Identity } from "../storage/data-dir.ts";
-import type { DiskSpace } from "../storage/disk-space.ts";
+import type { Identity } from "../replica/storage/data-dir.ts";
+import type { DiskSpace } from "../replica/storage/disk-space.ts";
 
 const MAGIC = Buffer.from("QAUTHOR1", "latin1");
 const CRC_BYTES = 4;

@@ -11,8 +11,8 @@
  */
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import type { DiskVitals } from "../../src/api/gen/events.ts";
-import type { TakenWrites } from "../stats/slow-writes.ts";
-import type { ControlGroup } from "../runtime/control-group.ts";
+import type { TakenWrites } from "../base/stats/slow-writes.ts";
+import type { ControlGroup } from "../base/runtime/control-group.ts";
 import type { RecorderContext } from "./context.ts";
 import { Recent } from "./recent.ts";
 

@@ -8,8 +8,8 @@
 import type { ServerCall } from "../../src/grpc/service.ts";
 import { FAILING } from "../../src/api/client-failures.ts";
 import { withoutPort } from "../../src/base/urls.ts";
-import { isTrace, isWrite } from "../stats/request-trace.ts";
-import { isDiagnosticMethod } from "../stats/slow-requests.ts";
+import { isTrace, isWrite } from "../base/stats/request-trace.ts";
+import { isDiagnosticMethod } from "../base/stats/slow-requests.ts";
 import { type EventRecord, REASON_LENGTH_MAX } from "./event-record.ts";
 
 const RANGE_PATH = "/etcdserverpb.KV/Range";

@@ -15,15 +15,15 @@ import type { ServerCall } from "../../src/grpc/service.ts";
 import type { LeaseView } from "../../src/lease/lessor.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
 import type { Origin, RequestId } from "../../src/state-machine/command.ts";
-import type { Replica } from "../consensus/replica.ts";
-import type { Links } from "../peer/links.ts";
+import type { Replica } from "../replica/consensus/replica.ts";
+import type { Links } from "../replica/peer/links.ts";
 import { EndedLeases } from "./ended-leases.ts";
 import type { EventRecord } from "./event-record.ts";
 import { ClientConnection, holderOf, ensureOwnHolder } from "./lease-holder.ts";
 import { LeaseNewsExchange, setBounded } from "./lease-news.ts";
 import { LeaseOutages } from "./lease-outages.ts";
 import { judgeEnding } from "./lease-verdict.ts";
-import { certificateName } from "../tls/certificate-name.ts";
+import { certificateName } from "../base/tls/certificate-name.ts";
 
 /** At most this many keys of a lease are shown, and kept after its end. */
 const KEYS_MAX = 16;

@@ -17,8 +17,8 @@ import { encodePeerMessages, peerMessages } from "../../src/api/gen/peer.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { LeaseView } from "../../src/lease/lessor.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
-import type { Replica } from "../consensus/replica.ts";
-import type { Links } from "../peer/links.ts";
+import type { Replica } from "../replica/consensus/replica.ts";
+import type { Links } from "../replica/peer/links.ts";
 import { ClientConnection, holderOf, ensureOwnHolder } from "./lease-holder.ts";
 import type { LeaseOutages } from "./lease-outages.ts";
 

@@ -25,7 +25,7 @@ import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { crc32c } from "../../src/base/checksum.ts";
 import { replaceFile } from "../../src/process/replace-file.ts";
-import type { DiskSpace } from "../storage/disk-space.ts";
+import type { DiskSpace } from "../replica/storage/disk-space.ts";
 import {
   findKept,
   type KeptStretches,

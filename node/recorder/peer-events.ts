@@ -8,8 +8,8 @@
 import type { PeerVitals } from "../../src/api/gen/events.ts";
 import { dialHost, parseHostUrl } from "../../src/base/urls.ts";
 import { type LookupFault, lookupFaultOf } from "../../src/client/lookups.ts";
-import type { Link } from "../peer/link.ts";
-import { isAboutCertificate } from "../tls/certificate-checks.ts";
+import type { Link } from "../replica/peer/link.ts";
+import { isAboutCertificate } from "../base/tls/certificate-checks.ts";
 import { Condition } from "./condition.ts";
 import type { RecorderContext } from "./context.ts";
 import { type EventRecord, type NewEvent, REASON_LENGTH_MAX } from "./event-record.ts";

@@ -4,8 +4,8 @@
  * which each further reading extends.
  */
 import type { ProcessVitals } from "../../src/api/gen/events.ts";
-import type { ControlGroup, CpuQuota } from "../runtime/control-group.ts";
-import { fromProc, memoryLimitBytes } from "../runtime/process-limits.ts";
+import type { ControlGroup, CpuQuota } from "../base/runtime/control-group.ts";
+import { fromProc, memoryLimitBytes } from "../base/runtime/process-limits.ts";
 import { type EventRecord, JUMP_MS_MIN } from "./event-record.ts";
 import { Recent } from "./recent.ts";
 

@@ -6,7 +6,7 @@
  * compaction. A busy store always grows between two compactions, so old versions count only if they would fill the store before
  * the next one.
  */
-import type { Config } from "../config/config.ts";
+import type { Config } from "../base/config/config.ts";
 
 /**
  * Growth is measured in the last three slices of time, and the lowest of the three rates counts. This is done for each of these

@@ -6,11 +6,11 @@ import type { MemberVitals, SetAside } from "../../src/api/gen/events.ts";
 import type { OnTurnedAway, ServerCall } from "../../src/grpc/service.ts";
 import type { SoftState } from "../../src/raft/ready.ts";
 import type { Lessor } from "../../src/lease/lessor.ts";
-import { ignoredPeers } from "../config/initial-cluster.ts";
-import { ControlGroup } from "../runtime/control-group.ts";
-import { readSoftLimit, countOpenFiles } from "../runtime/process-limits.ts";
-import { systemScheduler } from "../runtime/scheduler.ts";
-import { QUORATE_VERSION } from "../runtime/version.ts";
+import { ignoredPeers } from "../base/config/initial-cluster.ts";
+import { ControlGroup } from "../base/runtime/control-group.ts";
+import { readSoftLimit, countOpenFiles } from "../base/runtime/process-limits.ts";
+import { systemScheduler } from "../base/runtime/scheduler.ts";
+import { QUORATE_VERSION } from "../base/runtime/version.ts";
 import { CallEvents, type Listeners } from "./call-events.ts";
 import { type ClientOfWatcher, mostConnections, repeatedWatchers } from "./client-shares.ts";
 import type { RecorderContext } from "./context.ts";
@@ -33,7 +33,7 @@ export interface LastEnd {
   readonly rebuilt: boolean;
 }
 
-/** What the recorder needs from the servers, which `node/serve.ts` creates after the member and passes to `attach`. */
+/** What the recorder needs from the servers, which `node/server/serve.ts` creates after the member and passes to `attach`. */
 export interface Serving extends Listeners {
   /** Describes the work of the member that is stuck, or returns null if none is. */
   readonly stuck: () => string | null;

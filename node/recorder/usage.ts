@@ -2,7 +2,7 @@
  * Measures what fills the store, for `quorate ctl usage` and the console. A "count" goes through the keys in the index, adds up
  * their sizes by group, for example by prefix, and has one row for each of the largest groups. There are two kinds:
  *
- * - Each request gets its own count (`node/rpc/handlers/reports/usage.ts`).
+ * - Each request gets its own count (`node/server/rpc/handlers/reports/usage.ts`).
  * - The periodic count covers all keys. It serves the metrics, and the requests whose own count would take too long. `UsageFile`
  *   keeps the last one, and some earlier ones as samples that show how each group has grown.
  *
@@ -21,10 +21,10 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { bytesOf, type Grouping, idOf, isRowOf, Tally } from "../../src/reports/usage-tally.ts";
 import type { Store } from "../../src/mvcc/store.ts";
 import { OPEN_END } from "../../src/mvcc/tree-node.ts";
-import type { Replica } from "../consensus/replica.ts";
-import { systemScheduler } from "../runtime/scheduler.ts";
-import type { DataDir } from "../storage/data-dir.ts";
-import type { StoreSpace } from "../storage/store-size.ts";
+import type { Replica } from "../replica/consensus/replica.ts";
+import { systemScheduler } from "../base/runtime/scheduler.ts";
+import type { DataDir } from "../replica/storage/data-dir.ts";
+import type { StoreSpace } from "../replica/storage/store-size.ts";
 import { type Forecast, QuotaForecast } from "./quota-forecast.ts";
 import { UsageFile } from "./usage-file.ts";
 

@@ -5,7 +5,7 @@
  * Two kinds of call have separate accounts only if one could otherwise block the other.
  */
 
-/** The sizes that flags set, or that follow from the memory limit (node/config/memory.ts). */
+/** The sizes that flags set, or that follow from the memory limit (node/base/config/memory.ts). */
 export interface BudgetSizes {
   readonly proposalBudgetBytes: number;
   readonly responseBudgetBytes: number;

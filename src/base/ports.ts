@@ -1,5 +1,5 @@
 /**
- * Interfaces to time, randomness and logging. `node/runtime` implements them for production, `test/model/simulation` with
+ * Interfaces to time, randomness and logging. `node/base/runtime` implements them for production, `test/model/simulation` with
  * a seed.
  */
 

@@ -101,7 +101,9 @@ export function portOf(url: HostUrl): number {
   return url.protocol === "https:" ? 443 : 80;
 }
 
-/** Whether two URLs differ at most in their spelling. Host names are not resolved; node/discovery/same-place.ts does that. */
+/**
+ * Whether two URLs differ at most in their spelling. Host names are not resolved; node/server/discovery/same-place.ts does that.
+ */
 export function isSameUrl(one: string, other: string): boolean {
   if (one === other) return true;
   const [a, b] = [parseHostUrl(one), parseHostUrl(other)];

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 
-/** Defined only in a bundle: see node/build/bundle.ts. */
+/** Defined only in a bundle: see node/tooling/build/bundle.ts. */
 declare const BUNDLED_COMMIT: string | undefined;
 /** `git archive` replaces this placeholder with the commit's hash, as .gitattributes asks. In a checkout, it stays as it is. */
 const ARCHIVED = "$Format:%H$";

@@ -1,8 +1,8 @@
 /**
  * Replaces a leader whose process has died, without waiting for the election timeout. A closed connection proves nothing, since
  * proxies and firewalls close the connections of a healthy leader too. So the member keeps connecting, at short intervals, and
- * reports how many attempts in a row were refused (node/peer/absence.ts). This file measures time by that count instead of by
- * ticks.
+ * reports how many attempts in a row were refused (node/replica/peer/absence.ts). This file measures time by that count instead
+ * of by ticks.
  */
 import type { Core } from "./core.ts";
 import { campaignEarly, resendPreVotes } from "./election.ts";

@@ -1,7 +1,7 @@
 /**
  * Counts quorums if some members are suspended, which means that they have forgotten votes or entries. A quorum is then either
  * all voters, or a majority of the voters in which none is suspended. That applies to elections, commits, and reads alike.
- * node/admission/DESIGN.md explains why this is safe.
+ * node/replica/disk-identity/DESIGN.md explains why this is safe.
  */
 import type { Core, LeaderRole } from "./core.ts";
 import { isVoter } from "./membership.ts";

@@ -19,7 +19,7 @@ interface Description {
   readonly severity: (event: EventFacts, electionMs: number) => EventSeverity;
 }
 
-/** What a call does in each phase of node/stats/request-trace.ts. */
+/** What a call does in each phase of node/base/stats/request-trace.ts. */
 const PHASES: Readonly<Record<string, string>> = {
   queue: "waiting in the member's queue",
   log: "waiting for the member's disk",

@@ -1,6 +1,6 @@
 /**
- * The disk as the WAL sees it. `node/storage/log-device.ts` implements it with a thread that writes to O_DSYNC descriptors,
- * `test/model/simulation/log-device.ts` in memory with simulated crashes.
+ * The disk as the WAL sees it. `node/replica/storage/log-device.ts` implements it with a thread that writes to O_DSYNC
+ * descriptors, `test/model/simulation/log-device.ts` in memory with simulated crashes.
  */
 
 /** Paces `LogDevice.create`: returns the fraction of the new file that should be filled with zeros by now, from 0 to 1. */

@@ -6,7 +6,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { FileLogDevice } from "../../node/storage/log-device.ts";
+import { FileLogDevice } from "../../node/replica/storage/log-device.ts";
 import { silentLogger } from "../../src/base/ports.ts";
 import type { Index, MemberId, Term } from "../../src/raft/types.ts";
 import { EntryKind, makeEntry } from "../../src/raft/types.ts";

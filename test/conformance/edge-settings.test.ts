@@ -2,7 +2,7 @@
 /**
  * Starts a member once for each configuration that results from a setting at zero, empty or negative that etcd accepts. The long
  * form starts the real etcd instead, to check the recorded results. With RECORD=1, it writes them.
- * `test/unit/node/config/edge-settings.test.ts` relies on them too.
+ * `test/unit/node/base/config/edge-settings.test.ts` relies on them too.
  */
 import assert from "node:assert/strict";
 import { mkdtempDisposableSync, symlinkSync, writeFileSync } from "node:fs";
@@ -11,8 +11,8 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { inspect } from "node:util";
 
-import { buildConfig } from "../../node/config/config.ts";
-import { readSettings } from "../../node/config/sources.ts";
+import { buildConfig } from "../../node/base/config/config.ts";
+import { readSettings } from "../../node/base/config/sources.ts";
 import { commandOf } from "../support/cluster.ts";
 import {
   EDGE_SETTINGS,

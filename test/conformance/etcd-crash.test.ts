@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { FIRST_WAL_FILE, walFilesOf } from "../../node/etcd-database/wal.ts";
+import { FIRST_WAL_FILE, walFilesOf } from "../../src/etcd-files/wal.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { SEED } from "../support/seed.ts";
 import { AuthRequests, USERS } from "./support/auth-requests.ts";

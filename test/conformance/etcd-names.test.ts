@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { after, before, describe, it } from "node:test";
-import { QUORATE_VERSION } from "../../node/runtime/version.ts";
+import { QUORATE_VERSION } from "../../node/base/runtime/version.ts";
 import { Client } from "../../src/client/client.ts";
 import { Machine } from "./support/machine.ts";
 

@@ -4,7 +4,7 @@ import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { ETCD_BLOCKER } from "../../node/boot/etcd-data.ts";
+import { ETCD_BLOCKER } from "../../node/server/boot/etcd-data.ts";
 import { MAIN } from "../support/cluster.ts";
 import { run, until } from "../support/tools.ts";
 import { contentOf, Site } from "./support/directories.ts";

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 
-import { loadConfig } from "../../node/config/config.ts";
-import { FLAG_NAMES } from "../../node/config/flags.ts";
+import { loadConfig } from "../../node/base/config/config.ts";
+import { FLAG_NAMES } from "../../node/base/config/flags.ts";
 import { run, tool } from "../support/tools.ts";
 
 /** An invalid value that both products report only after they have read all other flags. So neither starts. */

@@ -9,7 +9,11 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import * as fc from "fast-check";
 import { parse } from "yaml";
-import { TABLE_FILE, moduleFolder, tableText } from "../../node/dev/kubernetes-types.ts";
+import {
+  TABLE_FILE,
+  moduleFolder,
+  tableText,
+} from "../../node/tooling/generate/kubernetes-types.ts";
 import { Client } from "../../src/client/client.ts";
 import { MESSAGES } from "../../src/reports/gen/kubernetes-types.ts";
 import { type Encoding, decodeObject } from "../../src/reports/kubernetes/object.ts";

@@ -14,7 +14,7 @@ import {
 } from "../../operator/kube/resources.ts";
 import type { QuorateUser } from "../../operator/api/gen/types.ts";
 import type { KubeObject } from "../../operator/kube/api.ts";
-import { buildTag } from "../../operator/deploy/tag.ts";
+import { buildTag } from "../../node/tooling/build/tag.ts";
 import { ROOT } from "../support/scan.ts";
 import { succeed, tool } from "../support/tools.ts";
 import { api, eventually } from "../kubernetes/support/api.ts";

@@ -13,7 +13,7 @@ const DEPLOYMENT = ["deploy", "undeploy", "release", "tarball"];
 /** Returns the command that runs a script in a clone without dependencies. */
 function cloneInto(folder: string, script: string): string[] {
   const clone = join(folder, "clone");
-  for (const path of ["package.json", "node/bin", "node/build/scripts.js"])
+  for (const path of ["package.json", "node/bin", "node/tooling/scripts.js"])
     cpSync(join(ROOT, path), join(clone, path), { recursive: true });
   return [process.execPath, tool("npm"), "--prefix", clone, "--silent", "run", script];
 }
@@ -23,9 +23,9 @@ for (const name of DEPLOYMENT)
     using standIns = new StandIns({ npm: "" }, ["sh", "node"]);
     const { folder } = standIns;
     const command = [...cloneInto(folder, name), "--", "--output=a b"];
-    mkdirSync(join(folder, "clone/operator/deploy"), { recursive: true });
+    mkdirSync(join(folder, "clone/node/tooling/deploy"), { recursive: true });
     const program = "console.log(process.argv.slice(2).join())";
-    writeFileSync(join(folder, "clone/operator/deploy/commands.ts"), program);
+    writeFileSync(join(folder, "clone/node/tooling/deploy/commands.ts"), program);
     // As an interrupted installation leaves it.
     mkdirSync(join(folder, "clone/node_modules"));
     assert.equal(await succeed(command, { env: { PATH: folder } }), `${name},--output=a b\n`);

@@ -101,12 +101,16 @@ describe("npm run tarball", () => {
 
   it("takes no Node whose checksum differs from the recorded one", async () => {
     const cwd = join(folder, "other-lock");
-    const pinned = "node/build/executable/node.json";
+    const pinned = "node/tooling/build/executable/node.json";
     for (const file of ["package.json", "package-lock.json", pinned])
       cpSync(join(ROOT, file), join(cwd, file));
     const text = readFileSync(join(cwd, pinned), "utf8");
     writeFileSync(join(cwd, pinned), text.replaceAll("sha512-", "sha512-A"));
-    const command = [process.execPath, join(ROOT, "node/build/executable/main.ts"), "built"];
+    const command = [
+      process.execPath,
+      join(ROOT, "node/tooling/build/executable/main.ts"),
+      "built",
+    ];
     const { stderr } = await run(command, { cwd, timeoutMs: LIFETIME_MS });
     assert.match(stderr, /node-linux-\S+ has the checksum sha512-\S+, not sha512-A/);
     assert.ok(!readdirSync(cwd).includes("built"));

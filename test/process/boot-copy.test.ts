@@ -4,8 +4,8 @@ import { cpSync, rmSync } from "node:fs";
 import { describe, it } from "node:test";
 
 import { SUSPENDED } from "../../src/api/boot.ts";
-import { DataDir } from "../../node/storage/data-dir.ts";
-import { readSeen } from "../../node/admission/runs.ts";
+import { DataDir } from "../../node/replica/storage/data-dir.ts";
+import { readSeen } from "../../node/replica/disk-identity/runs.ts";
 import { until } from "../support/tools.ts";
 import { BootCluster, grow, ticket } from "./boot-cluster.ts";
 import { awaitCaughtUp, copyAtOnce, putMany, readAll, withClient } from "../support/members.ts";

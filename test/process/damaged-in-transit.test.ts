@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
-import { DAMAGED_MESSAGE } from "../../node/peer/checksum.ts";
+import { DAMAGED_MESSAGE } from "../../node/replica/peer/checksum.ts";
 import { Client } from "../../src/client/client.ts";
 import type { Member } from "../support/cluster.ts";
 import { Sickness } from "../support/sickness.ts";

@@ -1,9 +1,9 @@
 /** Watches at future revisions, on a real member. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { Replica } from "../../node/consensus/replica.ts";
-import { EtcdSource } from "../../node/follow/source-etcd.ts";
-import { OtherHistoryError } from "../../node/follow/source.ts";
+import type { Replica } from "../../node/replica/consensus/replica.ts";
+import { EtcdSource } from "../../node/server/follow/source-etcd.ts";
+import { OtherHistoryError } from "../../node/server/follow/source.ts";
 import { BUMP_REVISION, minRevisionAt } from "../../src/api/bump-revision.ts";
 import { Client, CompactedError } from "../../src/client/client.ts";
 import { PATIENT } from "../support/patient.ts";

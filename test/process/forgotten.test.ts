@@ -8,8 +8,8 @@ import { cpSync, existsSync, readFileSync, renameSync, rmSync, truncateSync } fr
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { makeHandshake } from "../../node/peer/handshake.ts";
-import { DataDir } from "../../node/storage/data-dir.ts";
+import { makeHandshake } from "../../node/replica/peer/handshake.ts";
+import { DataDir } from "../../node/replica/storage/data-dir.ts";
 import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { condemnRequest, encodeCondemnRequest } from "../../src/api/gen/peer.ts";

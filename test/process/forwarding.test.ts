@@ -9,8 +9,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { Client as GrpcClient, credentials, Metadata, status } from "@grpc/grpc-js";
-import { makeHandshake } from "../../node/peer/handshake.ts";
-import { DataDir } from "../../node/storage/data-dir.ts";
+import { makeHandshake } from "../../node/replica/peer/handshake.ts";
+import { DataDir } from "../../node/replica/storage/data-dir.ts";
 import { decodeRangeResponse, encodeRangeRequest, rangeRequest } from "../../src/api/gen/kv.ts";
 import { Auth, KV, Maintenance, Peer } from "../../src/api/gen/methods.ts";
 import {

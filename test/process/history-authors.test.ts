@@ -3,8 +3,11 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { DataDir } from "../../node/storage/data-dir.ts";
-import { planRebuildRequest, writeRebuildRequest } from "../../node/storage/rebuild-request.ts";
+import { DataDir } from "../../node/replica/storage/data-dir.ts";
+import {
+  planRebuildRequest,
+  writeRebuildRequest,
+} from "../../node/replica/storage/rebuild-request.ts";
 import { History } from "../../src/api/gen/methods.ts";
 import { Client, compare, op } from "../../src/client/client.ts";
 import { readHistory } from "../../src/reports/history.ts";

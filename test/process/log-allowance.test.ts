@@ -5,7 +5,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { bytesBelow } from "../../node/storage/set-aside.ts";
+import { bytesBelow } from "../../node/replica/storage/set-aside.ts";
 import { type Client, compare, op } from "../../src/client/client.ts";
 import { LogGoneError } from "../../src/client/log.ts";
 import { awaitFinding, doctor } from "../support/doctor.ts";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Client, credentials } from "@grpc/grpc-js";
-import { makeHandshake, REMOVED_REFUSAL } from "../../node/peer/handshake.ts";
-import { DataDir, type Identity } from "../../node/storage/data-dir.ts";
+import { makeHandshake, REMOVED_REFUSAL } from "../../node/replica/peer/handshake.ts";
+import { DataDir, type Identity } from "../../node/replica/storage/data-dir.ts";
 import { OTHER_HISTORY } from "../../src/api/boot.ts";
 import { encodeRangeRequest, rangeRequest } from "../../src/api/gen/kv.ts";
 import { KV, Peer } from "../../src/api/gen/methods.ts";

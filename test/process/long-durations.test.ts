@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
-import { FLAGS } from "../../node/config/flags.ts";
+import { FLAGS } from "../../node/base/config/flags.ts";
 import { Client } from "../../src/client/client.ts";
 import { Cluster } from "../support/cluster.ts";
 import { command } from "../support/command-io.ts";

@@ -13,7 +13,7 @@ import {
   readRules,
 } from "../support/monitoring.ts";
 import { rulesOf } from "../support/scraped.ts";
-import { metricRow } from "../../node/dev/reference/metrics.ts";
+import { metricRow } from "../../node/tooling/generate/reference/metrics.ts";
 import { labelNames, type Metric, parseMetrics, scrape, valueOf } from "../support/scrape.ts";
 import { Cluster, freePorts } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { PROTOCOL_MAX, PROTOCOL_MIN } from "../../node/peer/handshake.ts";
+import { PROTOCOL_MAX, PROTOCOL_MIN } from "../../node/replica/peer/handshake.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { BootCluster, grow } from "./boot-cluster.ts";
 import { putMany, readAll, withClient } from "../support/members.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
-import { notifyReady } from "../../node/runtime/systemd-notify.ts";
+import { notifyReady } from "../../node/base/runtime/systemd-notify.ts";
 import { silentLogger } from "../../src/base/ports.ts";
 import { Client } from "../../src/client/client.ts";
 import { commandOf, freePorts } from "../support/cluster.ts";

@@ -14,7 +14,7 @@ import { Terminal } from "../support/terminal.ts";
 const CTRL_C = "\u0003";
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const MAIN = join(ROOT, "node/main.ts");
-const START = join(ROOT, "node/dev/start.ts");
+const START = join(ROOT, "node/tooling/start.ts");
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-first-"));
 let terminal: Terminal | null = null;

@@ -1,9 +1,9 @@
 /** Members that start on another disk than the one they used last. */
 import assert from "node:assert/strict";
 import { renameSync, rmSync } from "node:fs";
-import { DataDir } from "../../node/storage/data-dir.ts";
-import { ReadOnlyDevice, recoverReadOnly } from "../../node/storage/read-only-log.ts";
-import { readSeen } from "../../node/admission/runs.ts";
+import { DataDir } from "../../node/replica/storage/data-dir.ts";
+import { ReadOnlyDevice, recoverReadOnly } from "../../node/replica/storage/read-only-log.ts";
+import { readSeen } from "../../node/replica/disk-identity/runs.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { AGAIN, Connection } from "./bare-connection.ts";

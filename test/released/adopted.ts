@@ -9,7 +9,7 @@ import { EventFile } from "../../node/recorder/event-file.ts";
 import type { EventRecord, NewEvent } from "../../node/recorder/event-record.ts";
 import { FailingClients } from "../../node/recorder/failing-clients.ts";
 import { type Shares, TurnEvents } from "../../node/recorder/turn-events.ts";
-import { DataDir } from "../../node/storage/data-dir.ts";
+import { DataDir } from "../../node/replica/storage/data-dir.ts";
 import { FAILING, TURNED_AWAY } from "../../src/api/client-failures.ts";
 import { eventsRequest, type MemberEvent, memberEvent } from "../../src/api/gen/events.ts";
 import { Events } from "../../src/api/gen/methods.ts";

@@ -1,7 +1,7 @@
 /** The operator tells from a minor version what a release reads, so formats must not change within one. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { PROTOCOL_MAX } from "../../node/peer/handshake.ts";
+import { PROTOCOL_MAX } from "../../node/replica/peer/handshake.ts";
 import { OWN_RELEASE, releaseOf } from "../../src/base/releases.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { CommandField } from "../../src/state-machine/command.ts";

@@ -4,7 +4,7 @@ import { Writable, Readable } from "node:stream";
 import { parse } from "yaml";
 import { flagLines } from "../../src/process/command.ts";
 import { runCommand } from "../../node/cli/commands.ts";
-import { FLAG_NAMES } from "../../node/config/flags.ts";
+import { FLAG_NAMES } from "../../node/base/config/flags.ts";
 import { metricsOf } from "../../src/backup/archiver/serve.ts";
 import { SUBCOMMANDS as ARCHIVE_COMMANDS } from "../../src/backup/archiver/commands.ts";
 import { ArchiveState } from "../../src/backup/archiver/state.ts";

@@ -8,7 +8,7 @@ import { eventsRequest } from "../../src/api/gen/events.ts";
 import { Events } from "../../src/api/gen/methods.ts";
 import type { Client } from "../../src/client/client.ts";
 import { UsageFile } from "../../node/recorder/usage-file.ts";
-import { DataDir } from "../../node/storage/data-dir.ts";
+import { DataDir } from "../../node/replica/storage/data-dir.ts";
 import { freePorts } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { clientOf, type State, stateOf } from "./copies.ts";

@@ -1,6 +1,6 @@
 /** Every setting of etcd 3.7 at zero, empty and negative: as a flag, as a variable and as a key of the configuration file. */
 import { readFileSync } from "node:fs";
-import { FLAG_NAMES } from "../../node/config/flags.ts";
+import { FLAG_NAMES } from "../../node/base/config/flags.ts";
 
 export type Source = "flag" | "variable" | "key";
 

@@ -42,7 +42,7 @@ it("a process goes on if V8 does not expose its garbage collector", async () => 
 });
 
 it("a log file can be reused without node:ffi", async () => {
-  const { dropFromCache } = await import("../../node/storage/page-cache.ts");
+  const { dropFromCache } = await import("../../node/replica/storage/page-cache.ts");
   const { readCached } = await import("../../src/process/read-cached.ts");
   await using file = await open(import.meta.filename);
   await assert.doesNotReject(dropFromCache(file.fd, 1));

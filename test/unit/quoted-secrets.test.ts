@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { inspect } from "node:util";
-import { loadConfig } from "../../node/config/config.ts";
+import { loadConfig } from "../../node/base/config/config.ts";
 import { Credentials } from "../../operator/kube/credentials.ts";
 import { systemTime } from "../../src/process/time.ts";
 import { scratch } from "../support/fixtures/offline.ts";

@@ -1,4 +1,4 @@
-# Generated from operator/deploy/rbac.ts by `npm run generate`. Do not edit.
+# Generated from operator/api/rbac.ts by `npm run generate`. Do not edit.
 namespaced:
   - apiGroups:
       - quorate.io

@@ -1,4 +1,4 @@
-{{- /* The rules in files/rbac.yaml are generated from operator/deploy/rbac.ts. */ -}}
+{{- /* The rules in files/rbac.yaml are generated from operator/api/rbac.ts. */ -}}
 {{- if .Values.rbac.create }}
 {{- $rules := .Files.Get "files/rbac.yaml" | fromYaml }}
 {{- $name := include "quorate.fullname" . }}

@@ -2,7 +2,7 @@
 import { delimiter, dirname, resolve } from "node:path";
 import { shellWord } from "../../../src/base/shell-word.ts";
 import { withoutScheme } from "../../../src/base/urls.ts";
-import { asCalled } from "../../runtime/program.ts";
+import { asCalled } from "../../base/runtime/program.ts";
 
 /** Default endpoints of `quorate ctl`. */
 const DEFAULT_ENDPOINTS: ReadonlySet<string> = new Set(["127.0.0.1:2379", "localhost:2379"]);

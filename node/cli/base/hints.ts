@@ -1,6 +1,6 @@
 /** Suggests what to try instead of an unknown command. */
 import { suggestName } from "../../../src/base/nearest.ts";
-import { asCalled } from "../../runtime/program.ts";
+import { asCalled } from "../../base/runtime/program.ts";
 
 /** Maps command words of other tools, and of etcdctl's API version 2, to the Quorate command that the user probably means. */
 const MEANT_COMMANDS: readonly (readonly [words: readonly string[], command: string])[] = [

@@ -6,7 +6,7 @@ import type { AuthUserGetResponse } from "../../../src/api/gen/auth-service.ts";
 import { Auth } from "../../../src/api/gen/methods.ts";
 import { ClientError } from "../../../src/client/client.ts";
 import * as flag from "../../../src/process/flag.ts";
-import { actsAsEtcdTool } from "../../runtime/program.ts";
+import { actsAsEtcdTool } from "../../base/runtime/program.ts";
 import { type Context, command, headerFields } from "./context.ts";
 import { badArgs } from "./exit.ts";
 import { FIELD_FORMATS, MESSAGE_FORMATS } from "./globals.ts";

@@ -1,5 +1,5 @@
 /** `--discovery-srv`: the endpoints come from SRV records. */
-import { searchSrv, urlsByDns } from "../../discovery/srv.ts";
+import { searchSrv, urlsByDns } from "../../server/discovery/srv.ts";
 import type { Context } from "./context.ts";
 
 /** Returns the endpoints in the SRV records. As in etcdctl, falls back to --endpoints if none of the records may be used. */

@@ -5,7 +5,7 @@ import { localTimeText } from "../../../src/base/time-text.ts";
 import type { Finding } from "../../../src/reports/doctor-report.ts";
 import type { Report } from "../../../src/reports/report.ts";
 import * as flag from "../../../src/process/flag.ts";
-import { QUORATE_VERSION } from "../../runtime/version.ts";
+import { QUORATE_VERSION } from "../../base/runtime/version.ts";
 import { type Context, command, type CtlCommand } from "./context.ts";
 import { badArgs, CtlError, Exit, fileMessage } from "./exit.ts";
 import { tlsOf } from "./globals.ts";

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import * as flag from "../../../src/process/flag.ts";
-import { hasEtcdDatabase } from "../../storage/placeholder.ts";
+import { hasEtcdDatabase } from "../../replica/storage/placeholder.ts";
 import { printResult, type Result } from "../offline/output.ts";
 import { RESTORE_FLAGS } from "../offline/restore-flags.ts";
 import { type Context, command } from "./context.ts";

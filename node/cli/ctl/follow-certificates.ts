@@ -16,8 +16,8 @@ import {
 } from "../../../src/x509/chain.ts";
 import { findNameError } from "../../../src/x509/hosts.ts";
 import { leafOf } from "../../../src/x509/shown.ts";
-import { shakeHands } from "../../tls/handshake.ts";
-import { hasWeakKey, tryHandshake } from "../../tls/trial.ts";
+import { shakeHands } from "../../base/tls/handshake.ts";
+import { hasWeakKey, tryHandshake } from "../../base/tls/trial.ts";
 
 /** The time limit for connecting to a peer URL. It is short, because firewalls often drop the packets to peer ports. */
 const CONNECT_MS_MAX = 2_000;

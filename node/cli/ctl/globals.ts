@@ -1,7 +1,7 @@
 /** The flags that every command of `quorate ctl` takes: endpoints, credentials, output format. */
 import type { Client, ClientOptions, TlsOptions } from "../../../src/client/client.ts";
 import * as flag from "../../../src/process/flag.ts";
-import { machineAuthorities } from "../../tls/machine-authorities.ts";
+import { machineAuthorities } from "../../base/tls/machine-authorities.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
 
 export const GLOBAL_FLAGS = {

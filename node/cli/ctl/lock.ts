@@ -7,7 +7,7 @@ import type { Client, Lock } from "../../../src/client/client.ts";
 import { toRangeRequest } from "../../../src/client/op.ts";
 import { onAborted } from "../../../src/client/time.ts";
 import * as flag from "../../../src/process/flag.ts";
-import { actsAsEtcdTool } from "../../runtime/program.ts";
+import { actsAsEtcdTool } from "../../base/runtime/program.ts";
 import { type Context, command } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { FIELD_FORMATS } from "./globals.ts";

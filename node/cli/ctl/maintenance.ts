@@ -10,7 +10,7 @@ import { Maintenance } from "../../../src/api/gen/methods.ts";
 import { isFreeze } from "../../../src/api/freeze-alarm.ts";
 import { durationText } from "../../../src/base/time-text.ts";
 import * as flag from "../../../src/process/flag.ts";
-import { actsAsEtcdTool } from "../../runtime/program.ts";
+import { actsAsEtcdTool } from "../../base/runtime/program.ts";
 import { type Context, command, headerFields } from "./context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "./endpoint.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";

@@ -1,5 +1,5 @@
 /** Rejects mistakes that etcd's tools let pass, unless the program acts as one of them. */
-import { actsAsEtcdTool } from "../../runtime/program.ts";
+import { actsAsEtcdTool } from "../../base/runtime/program.ts";
 import { badArgs } from "./exit.ts";
 
 /** Rejects more than `max` arguments, which etcd's tools silently ignore. The message shows none of them: they may be secret. */

@@ -10,7 +10,7 @@ import {
   type Program,
 } from "../../../src/process/command.ts";
 import type { FlagTable } from "../../../src/process/flag.ts";
-import { asCalled } from "../../runtime/program.ts";
+import { asCalled } from "../../base/runtime/program.ts";
 import { missingCommandAdvice, hint, meantBy, similarName } from "../base/hints.ts";
 import type { CtlCommand } from "./context.ts";
 import { CtlError, Exit } from "./exit.ts";

@@ -1,5 +1,5 @@
-import { programOf } from "../../runtime/program.ts";
-import { ETCD_VERSION, QUORATE_VERSION } from "../../runtime/version.ts";
+import { programOf } from "../../base/runtime/program.ts";
+import { ETCD_VERSION, QUORATE_VERSION } from "../../base/runtime/version.ts";
 import { command } from "./context.ts";
 
 export const VERSION_COMMAND = command({

@@ -24,7 +24,7 @@ import {
 } from "../../../src/archive/segment-names.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { timeText } from "../../../src/base/time-text.ts";
-import type { EtcdFacts } from "../../etcd-database/import.ts";
+import type { EtcdFacts } from "../../../src/etcd-files/import.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { usageError } from "./command.ts";
 import { Progress } from "./output.ts";

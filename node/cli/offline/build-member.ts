@@ -3,20 +3,20 @@ import { existsSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/ports.ts";
-import type { Bootstrap } from "../../boot/bootstrap.ts";
-import type { Config } from "../../config/config.ts";
-import { asOwner } from "../../storage/as-owner.ts";
-import { DataDir, entriesOf, type Identity, mayBeData } from "../../storage/data-dir.ts";
-import { explainFullDisk } from "../../storage/disk-error.ts";
-import { markOriginal } from "../../storage/origin.ts";
-import { writePlaceholder } from "../../storage/placeholder.ts";
+import type { Bootstrap } from "../../server/boot/bootstrap.ts";
+import type { Config } from "../../base/config/config.ts";
+import { asOwner } from "../../replica/storage/as-owner.ts";
+import { DataDir, entriesOf, type Identity, mayBeData } from "../../replica/storage/data-dir.ts";
+import { explainFullDisk } from "../../replica/storage/disk-error.ts";
+import { markOriginal } from "../../replica/storage/origin.ts";
+import { writePlaceholder } from "../../replica/storage/placeholder.ts";
 import {
   beginRestore,
   endRestore,
   unfinishedRestoreWalDir,
-} from "../../storage/unfinished-restore.ts";
-import { createMember, takeLock } from "../../boot/open-member.ts";
-import { quietOptions } from "../../boot/quiet-options.ts";
+} from "../../replica/storage/unfinished-restore.ts";
+import { createMember, takeLock } from "../../server/boot/open-member.ts";
+import { quietOptions } from "../../server/boot/quiet-options.ts";
 import { beginNewCluster, type OldCluster } from "./new-cluster.ts";
 import type { Raise } from "./restore-revision.ts";
 

@@ -12,7 +12,7 @@ import {
 } from "../../../src/process/command.ts";
 import { type Dialect, PLAIN, readFlags, scanFlags } from "../../../src/process/flag-parser.ts";
 import type { FlagTable, FlagValues } from "../../../src/process/flag.ts";
-import { programOf } from "../../runtime/program.ts";
+import { programOf } from "../../base/runtime/program.ts";
 import { type CommandIo, printHelp } from "../base/command-io.ts";
 import { variablesOf } from "../base/variables.ts";
 

@@ -1,19 +1,19 @@
 /** Checks a snapshot file and copies its records into a new store, for `quorate snapshot restore` and `snapshot extract`. */
 import { openStore } from "../../../src/backend/open-store.ts";
-import { BOOTSTRAP_INDEX, BOOTSTRAP_TERM } from "../../boot/open-member.ts";
-import { recordsForFollowing } from "../../etcd-database/following.ts";
+import { BOOTSTRAP_INDEX, BOOTSTRAP_TERM } from "../../server/boot/open-member.ts";
+import { recordsForFollowing } from "../../../src/etcd-files/following.ts";
 import type {
   EtcdFacts,
   EtcdFile,
   EtcdReading,
   ImportedRecord,
-} from "../../etcd-database/import.ts";
+} from "../../../src/etcd-files/import.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import type { MemberSource } from "./build-member.ts";
 import type { OldCluster } from "./new-cluster.ts";
 import { Progress } from "./output.ts";
 import { SnapshotFile } from "./snapshot-file.ts";
-import { StoreWriter } from "../../storage/store-writer.ts";
+import { StoreWriter } from "../../replica/storage/store-writer.ts";
 
 /** A snapshot that was read to its end. */
 export interface CheckedFile {

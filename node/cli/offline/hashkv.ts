@@ -4,9 +4,9 @@ import { HistoryHasher, type HistoryHash, keptBelow } from "../../../src/mvcc/ha
 import { FIRST_REVISION } from "../../../src/mvcc/revision.ts";
 import * as flag from "../../../src/process/flag.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import type { EtcdFile } from "../../etcd-database/import.ts";
-import { readKeyIndex } from "../../etcd-database/key-index.ts";
-import { systemScheduler } from "../../runtime/scheduler.ts";
+import type { EtcdFile } from "../../../src/etcd-files/import.ts";
+import { readKeyIndex } from "../../../src/etcd-files/key-index.ts";
+import { systemScheduler } from "../../base/runtime/scheduler.ts";
 import { command, usageError } from "./command.ts";
 import { hashOfMember } from "./member-hash.ts";
 import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result } from "./output.ts";

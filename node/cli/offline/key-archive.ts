@@ -23,8 +23,8 @@ import type { HistoryPoint, KeyArchive, Stretch } from "../../../src/reports/arc
 import type { Change, ChangeQuery, Changes } from "../../../src/reports/key-changes.ts";
 import { printable } from "../../../src/reports/report.ts";
 import type { FlagValues } from "../../../src/process/flag.ts";
-import { explainFullDisk } from "../../storage/disk-error.ts";
-import { loadConfig } from "../../config/config.ts";
+import { explainFullDisk } from "../../replica/storage/disk-error.ts";
+import { loadConfig } from "../../base/config/config.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { KeyReplay } from "./key-replay.ts";
 import { LogSource } from "./log-source.ts";

@@ -1,6 +1,6 @@
 /** The history hash of a stopped member, after applying all entries that it knows to be committed. */
 import type { HistoryHash } from "../../../src/mvcc/hash.ts";
-import { replayLog } from "../../storage/replay-log.ts";
+import { replayLog } from "../../replica/storage/replay-log.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { usageError } from "./command.ts";
 import { withStoppedMember } from "./stopped-member.ts";

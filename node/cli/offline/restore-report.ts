@@ -3,7 +3,7 @@
  * it.
  */
 import { type HostUrl, hostUrl, portOf } from "../../../src/base/urls.ts";
-import type { Config } from "../../config/config.ts";
+import type { Config } from "../../base/config/config.ts";
 import { commandLine } from "../base/greeting.ts";
 import type { MemberFlag, RestoreSettings } from "./restore-settings.ts";
 

@@ -3,7 +3,7 @@ import { BUMP_REVISION, minRevisionAt } from "../../../src/api/bump-revision.ts"
 import { REVISION_LIMIT } from "../../../src/base/revision-limit.ts";
 import { parseTime, timeText } from "../../../src/base/time-text.ts";
 import type { FlagValues } from "../../../src/process/flag.ts";
-import { actsAsEtcdTool } from "../../runtime/program.ts";
+import { actsAsEtcdTool } from "../../base/runtime/program.ts";
 import { usageError } from "./command.ts";
 import type { RESTORE_FLAGS } from "./restore-flags.ts";
 

@@ -14,13 +14,13 @@ import type { Store } from "../../../src/mvcc/store.ts";
 import { OPEN_END } from "../../../src/mvcc/tree-node.ts";
 import { NO_MEMBER } from "../../../src/raft/types.ts";
 import * as flag from "../../../src/process/flag.ts";
-import { openStateMachine } from "../../boot/open-member.ts";
-import { loadConfig } from "../../config/config.ts";
+import { openStateMachine } from "../../server/boot/open-member.ts";
+import { loadConfig } from "../../base/config/config.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { toKeyLine } from "../base/key-lines.ts";
 import { command } from "./command.ts";
-import { quietOptions } from "../../boot/quiet-options.ts";
-import { explainFullDisk } from "../../storage/disk-error.ts";
+import { quietOptions } from "../../server/boot/quiet-options.ts";
+import { explainFullDisk } from "../../replica/storage/disk-error.ts";
 import { SOURCE_FLAGS } from "./restore-flags.ts";
 import { openRestoreSource } from "./restore-source.ts";
 

@@ -6,10 +6,10 @@ import { type FileHandle, open } from "node:fs/promises";
 import { QuorateError, codeOf } from "../../../src/base/errors.ts";
 import { isPipe } from "../../../src/base/user-file.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import { readAt, sourceOf } from "../../etcd-database/file-bytes.ts";
-import { EtcdFile } from "../../etcd-database/import.ts";
+import { readAt, sourceOf } from "../../../src/etcd-files/file-bytes.ts";
+import { EtcdFile } from "../../../src/etcd-files/import.ts";
 import { HashedSource } from "./hashed-source.ts";
-import { refusePlaceholder } from "../../storage/placeholder.ts";
+import { refusePlaceholder } from "../../replica/storage/placeholder.ts";
 import { Progress } from "./output.ts";
 
 const DIGEST_BYTES = 32;

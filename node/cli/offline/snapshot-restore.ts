@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
 import type { FlagValues } from "../../../src/process/flag.ts";
-import { type Bootstrap, bootstrapNew, checkAdvertised } from "../../boot/bootstrap.ts";
+import { type Bootstrap, bootstrapNew, checkAdvertised } from "../../server/boot/bootstrap.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { command } from "./command.ts";
 import { FORMAT_FLAGS, formatOf, printResult, type Result } from "./output.ts";

@@ -1,7 +1,7 @@
 /** `quorate snapshot status FILE`: checks a snapshot and prints a summary. */
 import { crc32c } from "../../../src/base/checksum.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import { readKeyIndex } from "../../etcd-database/key-index.ts";
+import { readKeyIndex } from "../../../src/etcd-files/key-index.ts";
 import { command } from "./command.ts";
 import { sizeText } from "../base/size-text.ts";
 import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result } from "./output.ts";

@@ -1,10 +1,10 @@
 /** Opens the data directory of a stopped member for a command. */
-import { openMember } from "../../boot/open-member.ts";
-import { loadConfig } from "../../config/config.ts";
-import { asOwner } from "../../storage/as-owner.ts";
-import { DataDir } from "../../storage/data-dir.ts";
+import { openMember } from "../../server/boot/open-member.ts";
+import { loadConfig } from "../../base/config/config.ts";
+import { asOwner } from "../../replica/storage/as-owner.ts";
+import { DataDir } from "../../replica/storage/data-dir.ts";
 import { usageError } from "./command.ts";
-import { quietOptions } from "../../boot/quiet-options.ts";
+import { quietOptions } from "../../server/boot/quiet-options.ts";
 
 /** Opens the directory like a starting member does. Fails while the member runs. */
 export async function withStoppedMember<T>(

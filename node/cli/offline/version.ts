@@ -4,7 +4,7 @@ import {
   ETCD_VERSION,
   QUORATE_VERSION,
   versionText,
-} from "../../runtime/version.ts";
+} from "../../base/runtime/version.ts";
 import { command } from "./command.ts";
 import { FORMAT_FLAGS, formatOf, printResult } from "./output.ts";
 

@@ -1,4 +1,4 @@
-// Written by `node node/dev/kubernetes-types.ts`. Do not edit. ../kubernetes/protobuf.ts explains the notation.
+// Written by `node node/tooling/generate/kubernetes-types.ts`. Do not edit. ../kubernetes/protobuf.ts explains the notation.
 // Derived from k8s.io/api and k8s.io/apimachinery v0.37.3: Copyright The Kubernetes Authors, Apache License 2.0.
 export const RELEASE: string = "1.37";
 

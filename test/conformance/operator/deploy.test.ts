@@ -8,7 +8,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { parse, stringify } from "yaml";
-import { buildTag } from "../../../operator/deploy/tag.ts";
+import { buildTag } from "../../../node/tooling/build/tag.ts";
 import { ownCommit } from "../../../src/process/commit.ts";
 import { KNOWN_RELEASES } from "../../../src/base/releases.ts";
 import { QUORATE_VERSION } from "../../../src/base/version.ts";

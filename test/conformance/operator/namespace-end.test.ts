@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { NAMESPACED_RULES, OWN_RULES, type Permission } from "../../../operator/deploy/rbac.ts";
+import { NAMESPACED_RULES, OWN_RULES, type Permission } from "../../../operator/api/rbac.ts";
 import type { KubeObject, Resource } from "../../../operator/kube/api.ts";
 import { KubeClient } from "../../../operator/kube/client.ts";
 import { Credentials } from "../../../operator/kube/credentials.ts";

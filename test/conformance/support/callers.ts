@@ -5,7 +5,7 @@ import { type IncomingMessage, request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { credentials, type ServiceError } from "@grpc/grpc-js";
 import { allowAddresses } from "../../../src/client/tls.ts";
-import { encodeJson } from "../../../node/http/gateway/json-encode.ts";
+import { encodeJson } from "../../../node/server/http/gateway/json-encode.ts";
 import { Watch } from "../../../src/api/gen/methods.ts";
 import { MESSAGES } from "../../../src/api/gen/registry.ts";
 import type { AnyMethod } from "../../../src/api/method.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { ETCD_PROGRAMS } from "../../../node/runtime/program.ts";
+import { ETCD_PROGRAMS } from "../../../node/base/runtime/program.ts";
 import { commandOf, freePorts, type Product } from "../../support/cluster.ts";
 import { type Finished, run, Running, tool, until } from "../../support/tools.ts";
 

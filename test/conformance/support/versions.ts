@@ -1,6 +1,6 @@
 /** Differences between the versions of etcd with which Quorate is compared. */
 import { execFileSync } from "node:child_process";
-import { ETCD_VERSION } from "../../../node/runtime/version.ts";
+import { ETCD_VERSION } from "../../../node/base/runtime/version.ts";
 import type { Product } from "../../support/cluster.ts";
 import { tool } from "../../support/tools.ts";
 

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { PROTOCOL_MAX, PROTOCOL_MIN } from "../../../node/peer/handshake.ts";
+import { PROTOCOL_MAX, PROTOCOL_MIN } from "../../../node/replica/peer/handshake.ts";
 import type { Release } from "../../support/releases.ts";
 import { IMAGE, type ImageName, parseImage } from "./image.ts";
 

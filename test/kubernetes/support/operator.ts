@@ -10,7 +10,7 @@ import {
   QUORATE_CLUSTER,
 } from "../../../operator/kube/resources.ts";
 import type { KubeObject } from "../../../operator/kube/api.ts";
-import { isDefinition, operatorObjects } from "../../../operator/deploy/objects.ts";
+import { isDefinition, operatorObjects } from "../../../node/tooling/deploy/objects.ts";
 import { api, eventually } from "./api.ts";
 import { IMAGE, type ImageName } from "./image.ts";
 import { kubectl } from "./kubectl.ts";

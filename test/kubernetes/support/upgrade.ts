@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findCondition } from "../../../operator/api/conditions.ts";
-import { buildTag } from "../../../operator/deploy/tag.ts";
+import { buildTag } from "../../../node/tooling/build/tag.ts";
 import { versionInTag } from "../../../src/base/version.ts";
 import { ownCommit } from "../../../src/process/commit.ts";
 import { ROOT } from "../../support/scan.ts";

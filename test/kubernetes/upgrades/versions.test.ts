@@ -2,7 +2,7 @@
 /** Rollouts to future versions: one that its peers reject, and one whose formats the operator does not know. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { PROTOCOL_MAX } from "../../../node/peer/handshake.ts";
+import { PROTOCOL_MAX } from "../../../node/replica/peer/handshake.ts";
 import { POD } from "../../../operator/kube/resources.ts";
 import type { Condition, QuorateCluster } from "../../../operator/api/gen/types.ts";
 import { api } from "../support/api.ts";

@@ -5,12 +5,12 @@
 import { Duplex } from "node:stream";
 import type { Socket } from "node:net";
 import { zstdDecompressSync } from "node:zlib";
-import { parseBootFile } from "../../../node/boot/boot-file.ts";
-import { readYaml } from "../../../node/config/config-file.ts";
-import { decodeJson } from "../../../node/http/gateway/json-decode.ts";
-import { checkJson } from "../../../node/http/gateway/json-syntax.ts";
-import { fromWire, toWire } from "../../../node/peer/codec.ts";
-import { packRows, RowUnpacker } from "../../../node/peer/snapshot-format.ts";
+import { parseBootFile } from "../../../node/server/boot/boot-file.ts";
+import { readYaml } from "../../../node/base/config/config-file.ts";
+import { decodeJson } from "../../../node/server/http/gateway/json-decode.ts";
+import { checkJson } from "../../../node/server/http/gateway/json-syntax.ts";
+import { fromWire, toWire } from "../../../node/replica/peer/codec.ts";
+import { packRows, RowUnpacker } from "../../../node/replica/peer/snapshot-format.ts";
 import {
   encodePutRequest,
   encodeRangeRequest,

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Claim } from "../../../operator/cluster/model/kube-types.ts";
 import { chooseAccessMode } from "../../../operator/cluster/observe/access-mode.ts";
-import { NAMESPACED_RULES } from "../../../operator/deploy/rbac.ts";
+import { NAMESPACED_RULES } from "../../../operator/api/rbac.ts";
 import type { KubeObject, Resource } from "../../../operator/kube/api.ts";
 import {
   CONFIG_MAP,

@@ -3,7 +3,7 @@
  * Losing too many disks loses acknowledged writes, as in reality.
  */
 import type { Prng } from "../../../src/base/prng.ts";
-import type { Identity } from "../../../node/storage/data-dir.ts";
+import type { Identity } from "../../../node/replica/storage/data-dir.ts";
 
 /** A member that lacks more entries gets a snapshot first, so the time of a join does not grow with the age of the cluster. */
 const ENTRIES_AFTER_SNAPSHOT = 1000;

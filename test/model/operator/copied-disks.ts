@@ -1,6 +1,6 @@
 /** What members make of disks that are copies. */
-import { findOriginalNamespace } from "../../../node/boot/copied-disk.ts";
-import { forgottenDataError } from "../../../node/admission/forgotten.ts";
+import { findOriginalNamespace } from "../../../node/server/boot/copied-disk.ts";
+import { forgottenDataError } from "../../../node/replica/disk-identity/forgotten.ts";
 import { type BootFile, OTHER_HISTORY } from "../../../src/api/boot.ts";
 import { type Disk, idOf } from "./consensus.ts";
 import type { Process, World } from "./world.ts";

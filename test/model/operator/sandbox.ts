@@ -22,7 +22,7 @@ import { type ClusterReconciler, reconcileCluster } from "../../../operator/clus
 import { NEWEST_LAYOUT } from "../../../operator/cluster/objects/layout.ts";
 import { CONFIG_MAP } from "../../../operator/kube/resources.ts";
 import type { ConfigMap } from "../../../operator/cluster/model/kube-types.ts";
-import { CLUSTER_RULES, NAMESPACED_RULES } from "../../../operator/deploy/rbac.ts";
+import { CLUSTER_RULES, NAMESPACED_RULES } from "../../../operator/api/rbac.ts";
 import { BackupMetrics } from "../../../operator/backup-metrics.ts";
 import { sleep } from "../../../src/process/time.ts";
 import { FakeApi } from "./fake-api/fake-api.ts";

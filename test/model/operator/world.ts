@@ -1,11 +1,11 @@
 /**
  * A modeled Kubernetes cluster with members: kubelets, volumes and a simplified Raft. The members' decisions about boot tickets
- * are the real ones (`node/boot/decide.ts`), and the API server is the fake one.
+ * are the real ones (`node/server/boot/decide.ts`), and the API server is the fake one.
  */
 import type { BootFile, BootReport } from "../../../src/api/boot.ts";
 import { describeImpairment } from "../../../src/api/impairments.ts";
 import type { Prng } from "../../../src/base/prng.ts";
-import { decideBoot } from "../../../node/boot/decide.ts";
+import { decideBoot } from "../../../node/server/boot/decide.ts";
 import { PERSISTENT_VOLUME_CLAIM, POD, CONFIG_MAP } from "../../../operator/kube/resources.ts";
 import type { Claim, ConfigMap, Pod } from "../../../operator/cluster/model/kube-types.ts";
 import { BOOT_ANNOTATION } from "../../../operator/cluster/model/names.ts";

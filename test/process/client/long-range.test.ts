@@ -1,9 +1,9 @@
 /** The client library reads long ranges with RangeStream, or page by page if the server lacks it. The rows are the same. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { HealthService } from "../../../node/rpc/handlers/health.ts";
-import { buildRouter } from "../../../node/rpc/router.ts";
-import { StreamWatchdog } from "../../../node/rpc/routing/stream-watchdog.ts";
+import { HealthService } from "../../../node/server/rpc/handlers/health.ts";
+import { buildRouter } from "../../../node/server/rpc/router.ts";
+import { StreamWatchdog } from "../../../node/server/rpc/routing/stream-watchdog.ts";
 import { encodeRangeStreamResponse, rangeRequest, rangeResponse } from "../../../src/api/gen/kv.ts";
 import { KV } from "../../../src/api/gen/methods.ts";
 import { type Client, type KeyValue, op } from "../../../src/client/client.ts";

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { EtcdExport } from "../../../node/etcd-database/export.ts";
-import { ETCD_BUCKETS } from "../../../node/etcd-database/layout.ts";
-import { systemScheduler } from "../../../node/runtime/scheduler.ts";
+import { EtcdExport } from "../../../src/etcd-files/export.ts";
+import { ETCD_BUCKETS } from "../../../src/etcd-files/layout.ts";
+import { systemScheduler } from "../../../node/base/runtime/scheduler.ts";
 import type { Backend } from "../../../src/backend/backend.ts";
 import { Bucket } from "../../../src/backend/buckets.ts";
 import { BackendBuffer, type SealedView } from "../../../src/backend/buffer.ts";

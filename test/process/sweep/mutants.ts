@@ -35,7 +35,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     failure: /the store ends at entry 0/,
   },
   "unsynced-path": {
-    file: "node/storage/data-dir.ts",
+    file: "node/replica/storage/data-dir.ts",
     find: "syncPathNow(path);",
     replace: ";",
     phase: "first-start",
@@ -43,7 +43,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     failure: /keys differ from what was acknowledged/,
   },
   "renamed-file-removed": {
-    file: "node/storage/log-device.ts",
+    file: "node/replica/storage/log-device.ts",
     find: '"storage", `reuse log file',
     replace: '"resourceExhausted", `reuse log file',
     phase: "log-release",
@@ -59,7 +59,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     failure: /missing from the value files|\.values is damaged/,
   },
   "unsynced-log": {
-    file: "node/storage/log-device.ts",
+    file: "node/replica/storage/log-device.ts",
     find: "O_RDWR | O_DSYNC",
     replace: "O_RDWR",
     phase: "restart",

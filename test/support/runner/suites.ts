@@ -95,7 +95,13 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
   { paths: ["Dockerfile", ".dockerignore"], adds: ["packaging/image.test.ts"] },
   { paths: ["README.md", "docs"], adds: ["packaging/manual.test.ts"] },
   {
-    paths: ["package.json", "package-lock.json", "node/bin", "node/build", "node/executable"],
+    paths: [
+      "package.json",
+      "package-lock.json",
+      "node/bin",
+      "node/tooling/build",
+      "node/tooling/scripts.js",
+    ],
     adds: ["fresh-clone", "launcher", "package", "restore-job", "tarball"].map(
       (name) => `packaging/${name}.test.ts`,
     ),
@@ -123,7 +129,12 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
     adds: ["model/mutants/members.test.ts", "model/simulation/service/repeat.test.ts"],
   },
   {
-    paths: ["node/rpc", "node/peer", "test/model/simulation", "test/support/history"],
+    paths: [
+      "node/server/rpc",
+      "node/replica/peer",
+      "test/model/simulation",
+      "test/support/history",
+    ],
     adds: ["model/simulation/service/busy-clients.test.ts"],
   },
 ];

@@ -63,20 +63,21 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
     "src/process/sync-directory.ts",
     "node:*",
   ],
-  "src/bbolt/": ["src/base/"],
+  "src/etcd-files/": [
+    "src/base/",
+    "src/api/",
+    "src/backend/",
+    "src/mvcc/",
+    "src/lease/",
+    "src/state-machine/",
+    "node:*",
+  ],
+  "src/etcd-files/bbolt/": ["src/base/"],
   "src/mvcc/": ["src/base/", ...BACKEND_INTERFACE],
   [WATCH]: ["src/base/", ...BACKEND_INTERFACE],
   "src/lease/": ["src/base/", ...BACKEND_INTERFACE],
   "src/auth/": ["src/base/", "node:crypto", ...BACKEND_INTERFACE],
   "src/api/": ["src/base/"],
-  "src/api/generate/": [
-    "src/base/",
-    "protobufjs",
-    "node:fs",
-    "node:path",
-    "node:url",
-    "node:process",
-  ],
   "src/state-machine/": [
     "src/base/",
     "src/api/",
@@ -138,44 +139,45 @@ interface Program {
 
 const MEMBER: Program = {
   order: [
-    "runtime/",
-    "config/",
-    "stats/",
-    "storage/",
-    "auth/",
-    "tls/",
-    "discovery/",
-    "peer/",
-    "consensus/",
-    "admission/",
-    "integrity/",
-    "etcd-database/",
-    "follow/",
+    "base/runtime/",
+    "base/config/",
+    "base/stats/",
+    "base/tls/",
+    "replica/storage/",
+    "replica/peer/",
+    "replica/consensus/",
+    "replica/disk-identity/",
+    "replica/integrity/",
+    "server/auth/",
+    "server/discovery/",
+    "server/follow/",
     "recorder/",
-    "rpc/",
-    "http/",
-    "boot/",
-    "member/",
+    "server/rpc/",
+    "server/http/",
+    "server/boot/",
+    "server/member/",
+    "server/metrics/",
+    "server/",
     "console/",
     "cli/base/",
     "cli/offline/",
     "cli/ctl/",
     "cli/",
-    "metrics/",
   ],
   common: ["src/", "node:*"],
   only: {
     "src/backup/": ["cli/"],
-    // For the reference of all commands.
-    "operator/plugin/": [],
-    "@grpc/grpc-js": ["stats/span-queue.ts", "peer/", "integrity/"],
-    "@opentelemetry/": ["stats/call-spans.ts", "stats/span-queue.ts"],
-    bcryptjs: ["auth/"],
-    "pprof-format": ["runtime/pprof.ts"],
+    "operator/": [],
+    "@grpc/grpc-js": ["base/stats/span-queue.ts", "replica/peer/", "replica/integrity/"],
+    "@opentelemetry/": ["base/stats/call-spans.ts", "base/stats/span-queue.ts"],
+    bcryptjs: ["server/auth/"],
+    "pprof-format": ["base/runtime/pprof.ts"],
     esbuild: ["console/bundle-page.ts"],
-    "prom-client": ["metrics/", "http/"],
-    ws: ["http/gateway/"],
-    yaml: ["config/"],
+    "modern-tar": [],
+    protobufjs: [],
+    "prom-client": ["server/metrics/", "server/http/", "server/serve.ts"],
+    ws: ["server/http/gateway/"],
+    yaml: ["base/config/"],
     "d3-hierarchy": ["console/page/"],
     preact: ["console/page/"],
     "preact/": ["console/page/"],
@@ -202,7 +204,6 @@ const OPERATOR: Program = {
     "backup/",
     "users/",
     "plugin/",
-    "deploy/",
   ],
   common: ["src/base/", "src/process/", "src/api/", "node:*"],
   only: {
@@ -217,10 +218,10 @@ const OPERATOR: Program = {
     "src/backup/transfer/space.ts": ["cluster/plan/", "cluster/observe/", "cluster/status/"],
     "@kubernetes/client-node": ["kube/", "cluster/objects/", "backup/"],
     undici: ["kube/"],
-    "modern-tar": ["plugin/report.ts", "deploy/tarball.ts"],
+    "modern-tar": ["plugin/report.ts"],
     croner: ["backup/cron.ts"],
     "prom-client": [],
-    yaml: ["api/", "plugin/", "deploy/"],
+    yaml: ["api/", "plugin/"],
   },
 };
 
@@ -367,9 +368,15 @@ describe("violations", () => {
   });
 
   it("an import from a later folder of a program is found, types included", () => {
-    const claim = ["node/config/flags.ts may not import node/rpc/kv.ts"];
-    assert.deepEqual(bad("node/config/flags.ts", 'import type { Kv } from "../rpc/kv.ts";'), claim);
-    assert.deepEqual(bad("node/rpc/kv.ts", 'import { flags } from "../config/flags.ts";'), []);
+    const claim = ["node/base/config/flags.ts may not import node/server/rpc/kv.ts"];
+    assert.deepEqual(
+      bad("node/base/config/flags.ts", 'import type { Kv } from "../../server/rpc/kv.ts";'),
+      claim,
+    );
+    assert.deepEqual(
+      bad("node/server/rpc/kv.ts", 'import { flags } from "../../base/config/flags.ts";'),
+      [],
+    );
     assert.equal(bad("src/mvcc/store.ts", 'import { W } from "./watch/watcher.ts";').length, 1);
     assert.equal(bad("operator/cluster/model/a.ts", 'import { b } from "../plan/b.ts";').length, 1);
     assert.equal(

@@ -27,7 +27,7 @@ const PACKAGE = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as 
 
 /** Files that a user, npm or a worker starts. */
 function entryPoints(): string[] {
-  const steps = readFileSync(join(ROOT, "node/build/scripts.js"), "utf8");
+  const steps = readFileSync(join(ROOT, "node/tooling/scripts.js"), "utf8");
   const commands = [...Object.values(PACKAGE.scripts), steps].join(" ");
   const started = [...commands.matchAll(/[\w./-]+\.[jt]s\b/g)].map((match) =>
     match[0].replace("./", ""),
@@ -39,9 +39,9 @@ function entryPoints(): string[] {
     "src/client/entry.ts",
     "node/main.ts",
     "node/console/page/main.tsx",
-    "node/build/executable/main.ts",
-    "node/executable/loader.ts",
-    "node/executable/thread-script.ts",
+    "node/tooling/build/executable/main.ts",
+    "node/tooling/build/executable/loader.ts",
+    "node/tooling/build/executable/thread-script.ts",
     "operator/main.ts",
     "operator/plugin/main.ts",
     "operator/plugin/completion/main.ts",

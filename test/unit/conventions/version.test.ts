@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { outdatedCopies } from "../../../node/dev/copy-version.ts";
+import { outdatedCopies } from "../../../node/tooling/generate/copy-version.ts";
 import { KNOWN_RELEASES } from "../../../src/base/releases.ts";
 import { QUORATE_VERSION } from "../../../src/base/version.ts";
 import { BUILD_INPUTS } from "../../../src/process/commit.ts";

@@ -15,11 +15,11 @@ const FILES = [
   "package.json",
   "src/base/version.ts",
   "src/process/commit.ts",
-  "operator/deploy/tag.ts",
-  "operator/deploy/programs.ts",
+  "node/tooling/build/tag.ts",
+  "node/tooling/build/programs.ts",
 ];
 const COMMIT = "git add . && git -c user.name=test -c user.email=test@example.com commit -qm all";
-const PRINT = `import { buildTag, releaseTag } from "./operator/deploy/tag.ts";
+const PRINT = `import { buildTag, releaseTag } from "./node/tooling/build/tag.ts";
 import { ownCommit } from "./src/process/commit.ts";
 console.log(JSON.stringify({ commit: ownCommit(), tag: buildTag(), release: releaseTag() }));`;
 
@@ -41,7 +41,7 @@ it("different sources never share a tag, and only the tagged commit gets the bar
   });
   const archive = after("mkdir archive; git archive HEAD | tar x -C archive; cd archive");
   assert.equal(archive.commit, head);
-  const copy = after("mkdir copy; cp -r package.json src operator copy; cd copy");
+  const copy = after("mkdir copy; cp -r package.json src node copy; cd copy");
   assert.equal(copy.commit, "unknown");
   const dirty = after("echo 1 >src/new.ts");
   assert.equal(dirty.commit, `${head}-dirty`);

@@ -23,7 +23,7 @@ import {
   type WatchRequest,
 } from "../../../../operator/kube/api.ts";
 import { objectPath } from "../../../../operator/kube/paths.ts";
-import type { PolicyRule } from "../../../../operator/deploy/rbac.ts";
+import type { PolicyRule } from "../../../../operator/api/rbac.ts";
 import type { Time } from "../../../../src/process/time.ts";
 import { Collector } from "./collector.ts";
 import { Disruptions } from "./disruptions.ts";

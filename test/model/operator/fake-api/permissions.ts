@@ -1,5 +1,5 @@
 /** Role-based access control: whether a list of rules permits a call. */
-import type { PolicyRule } from "../../../../operator/deploy/rbac.ts";
+import type { PolicyRule } from "../../../../operator/api/rbac.ts";
 import { KubeError, type Resource } from "../../../../operator/kube/api.ts";
 import type { Call } from "./faults.ts";
 

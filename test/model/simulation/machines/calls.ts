@@ -2,7 +2,7 @@
  * gRPC calls between simulated machines. They reach the member's services behind its HTTP/2 server, through the same router and
  * checks. Only Raft's own streams between members pass the HTTP/2 code, over simulated sockets.
  */
-import type { LocalCalls, LocalStream } from "../../../../node/rpc/local-call.ts";
+import type { LocalCalls, LocalStream } from "../../../../node/server/rpc/local-call.ts";
 import type { Machine } from "./machine.ts";
 import type { PipeEnd, PipeUser } from "./network.ts";
 

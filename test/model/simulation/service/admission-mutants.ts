@@ -3,7 +3,7 @@ import type { Mutant } from "./mutants.ts";
 
 export const ADMISSION_MUTANTS: Readonly<Record<string, Mutant>> = {
   "a member votes although it has forgotten": {
-    file: "node/admission/forgotten.ts",
+    file: "node/replica/disk-identity/forgotten.ts",
     find: "return lacksRun(disk, seen) || disk.term < seen.term || disk.lastIndex < seen.index;",
     replace: "return false;",
     claim: "an acknowledged write is never lost",
@@ -17,7 +17,7 @@ export const ADMISSION_MUTANTS: Readonly<Record<string, Mutant>> = {
     needs: ["mistakes"],
   },
   "a member with another history suspends a serving majority": {
-    file: "node/admission/admission.ts",
+    file: "node/replica/disk-identity/admission.ts",
     find: "const verdict = this.#judge(theirs);",
     replace:
       "const verdict = this.#judge(theirs); if (hasForgotten(this.#standing(), sighting)) this.#suspend(sighting);",
@@ -32,7 +32,7 @@ export const ADMISSION_MUTANTS: Readonly<Record<string, Mutant>> = {
     needs: ["resets"],
   },
   "a term and an index identify a history": {
-    file: "node/admission/own-standing.ts",
+    file: "node/replica/disk-identity/own-standing.ts",
     find: "#leadershipId = randomId();",
     replace: "#leadershipId = 1n;",
     claim: "a member with another history serves no data",

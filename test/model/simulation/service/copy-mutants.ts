@@ -15,13 +15,13 @@ export const COPY_MUTANTS: Readonly<Record<string, Mutant>> = {
     ...EVERY_HASH_COUNTS,
     also: [
       {
-        file: "node/storage/discard-store.ts",
+        file: "node/replica/storage/discard-store.ts",
         find: '? "differs" : null',
         replace: "? null : null",
       },
       // Otherwise the store would last until the next rebuild.
       {
-        file: "node/storage/data-dir.ts",
+        file: "node/replica/storage/data-dir.ts",
         find: "if (mustKeepStore(path)) {",
         replace: 'if (isThere(join(path, "DOUBT"))) {',
       },
@@ -35,13 +35,13 @@ export const COPY_MUTANTS: Readonly<Record<string, Mutant>> = {
     needs: ["differences"],
   },
   "a comparison takes a peer with the same revision for one that is ahead": {
-    file: "node/integrity/hash-check.ts",
+    file: "node/replica/integrity/hash-check.ts",
     find: "return theirs > revision ||",
     replace: "return theirs >= revision ||",
     claim: HEALTHY_STAYS,
   },
   "a restart lifts the fence of an outvoted member": {
-    file: "node/integrity/fence.ts",
+    file: "node/replica/integrity/fence.ts",
     find: "this.#finding = whyOutvoted(storePath);",
     replace: "this.#finding = null;",
     claim: FENCED,

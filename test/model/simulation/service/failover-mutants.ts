@@ -12,7 +12,7 @@ const IS_SLOW = {
 
 export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
   "a connection that is reset counts as refused": {
-    file: "node/peer/absence.ts",
+    file: "node/replica/peer/absence.ts",
     find: "isRefused && this.#hasRun",
     replace: "this.#hasRun",
     ...UNSEATS,
@@ -24,7 +24,7 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
     ...UNSEATS,
   },
   "a leader seems dead although its own connection is open": {
-    file: "node/peer/absence.ts",
+    file: "node/replica/peer/absence.ts",
     find: "if (this.#incoming === null) {",
     replace: "if (true) {",
     ...UNSEATS,
@@ -36,7 +36,7 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
     ...UNSEATS,
   },
   "a link backs off while it counts refusals": {
-    file: "node/peer/link.ts",
+    file: "node/replica/peer/link.ts",
     find: "redialMs ?? backoffMs(BACKOFF, ++this.#retries)",
     replace: "RETRY_FIRST_MS * 1.5 ** ++this.#retries",
     ...IS_SLOW,
@@ -58,28 +58,28 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
     needs: ["failover"],
   },
   "a leader renews leases until it notices that it has no quorum": {
-    file: "node/consensus/lease-manager.ts",
+    file: "node/replica/consensus/lease-manager.ts",
     find: "const CONFIRMED_ELECTIONS = 1 / 20;",
     replace: "const CONFIRMED_ELECTIONS = Infinity;",
     claim: "a lease lives as long as promised",
     needs: ["failover"],
   },
   "an impaired leader keeps leading": {
-    file: "node/consensus/health-monitor.ts",
+    file: "node/replica/consensus/health-monitor.ts",
     find: "if (nowMs < this.#transferAtMs) return;",
     replace: "return;",
     claim: "a healthy member leads",
     needs: ["sickness"],
   },
   "a member with a sick disk serves its clients itself": {
-    file: "node/rpc/routing/route.ts",
+    file: "node/server/rpc/routing/route.ts",
     find: 'member.calls !== "forward" || !call.mayDetour',
     replace: "true",
     claim: "a sick disk does not hold up its own clients",
     needs: ["sickness"],
   },
   "a member forgets the responses that it has passed on": {
-    file: "node/rpc/forward/read-floor.ts",
+    file: "node/server/rpc/forward/read-floor.ts",
     find: "if (index <= highest.index && revision <= highest.revision) return;",
     replace: "return;",
     claim: "an endpoint never takes back what it has said",
@@ -93,14 +93,14 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
     needs: ["sickness"],
   },
   "a member counts as impaired although its peers are as slow": {
-    file: "node/consensus/impairment.ts",
+    file: "node/replica/consensus/impairment.ts",
     find: "const CLEARLY = 4;",
     replace: "const CLEARLY = 0.5;",
     claim: "equally slow members keep their leader",
     needs: ["sickness"],
   },
   "a leader's confirmation outlasts an early election": {
-    file: "node/consensus/lease-manager.ts",
+    file: "node/replica/consensus/lease-manager.ts",
     find: "const CONFIRMED_ELECTIONS = 1 / 20;",
     replace: "const CONFIRMED_ELECTIONS = 1 / 2;",
     claim: "a revoked lease is not renewed",

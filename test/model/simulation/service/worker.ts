@@ -44,7 +44,7 @@ const OLDER_VERSION = {
 };
 /** Members fill the files of their log with zeros first. Small ones take less time, and a short run uses several. */
 const SMALL_LOG_FILES = {
-  file: "node/config/flags.ts",
+  file: "node/base/config/flags.ts",
   find: '{ min: 4 * MIB }), "walSegmentBytes"',
   replace: '{ min: MIB / 16 }), "walSegmentBytes"',
 };

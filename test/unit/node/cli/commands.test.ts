@@ -5,7 +5,7 @@ import { CTL_COMMANDS } from "../../../../node/cli/ctl/commands.ts";
 import { FREQUENT_COMMANDS } from "../../../../node/cli/ctl/ctl.ts";
 import { commandFirst } from "../../../../node/cli/is-command.ts";
 import { helpText } from "../../../../node/cli/help.ts";
-import { QUORATE_VERSION } from "../../../../node/runtime/version.ts";
+import { QUORATE_VERSION } from "../../../../node/base/runtime/version.ts";
 import * as plugin from "../../../../operator/plugin/arguments.ts";
 import { GLOBAL_FLAGS } from "../../../../operator/plugin/command.ts";
 import { command } from "../../../support/command-io.ts";

@@ -6,7 +6,7 @@ import { describe, it, type TestContext } from "node:test";
 import { causeOfStall } from "../../../../node/recorder/delay-events.ts";
 import { EventRecord } from "../../../../node/recorder/event-record.ts";
 import { ProcessEvents } from "../../../../node/recorder/process-events.ts";
-import { ControlGroup } from "../../../../node/runtime/control-group.ts";
+import { ControlGroup } from "../../../../node/base/runtime/control-group.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 
 type Files = Readonly<Record<string, string>>;

@@ -1,7 +1,7 @@
 /** The forecast of a model store, second by second. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Config } from "../../../../node/config/config.ts";
+import type { Config } from "../../../../node/base/config/config.ts";
 import { QuotaForecast } from "../../../../node/recorder/quota-forecast.ts";
 
 const MB = 1_000_000;

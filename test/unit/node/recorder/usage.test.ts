@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { Usage } from "../../../../node/recorder/usage.ts";
-import { MemberStats } from "../../../../node/stats/stats.ts";
+import { MemberStats } from "../../../../node/base/stats/stats.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { until } from "../../../support/tools.ts";
 import { MachineFixture } from "../../../support/fixtures/state-machine.ts";

@@ -1,7 +1,7 @@
 /** Properties that every schema has. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { FLAG_NAMES } from "../../../../node/config/flags.ts";
+import { FLAG_NAMES } from "../../../../node/base/config/flags.ts";
 import { OWNED_FLAGS } from "../../../../operator/api/owned-flags.ts";
 import { RESOURCE_SCHEMAS } from "../../../../operator/api/schema/catalog.ts";
 import type { Node, Rule } from "../../../../operator/api/schema/node.ts";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import * as fc from "fast-check";
 import { QuorateError } from "../../../../src/base/errors.ts";
-import { ELEMENT_BYTES, PAGE_BYTES } from "../../../../src/bbolt/format.ts";
-import { BoltWriter } from "../../../../src/bbolt/writer.ts";
+import { ELEMENT_BYTES, PAGE_BYTES } from "../../../../src/etcd-files/bbolt/format.ts";
+import { BoltWriter } from "../../../../src/etcd-files/bbolt/writer.ts";
 import { type Content, planOf, readFile, writeFile } from "../../../support/fixtures/bbolt.ts";
 import { runs } from "../../../support/runs.ts";
 

@@ -4,10 +4,10 @@ import { describe, it } from "node:test";
 import { rangeResponse } from "../../../../src/api/gen/kv.ts";
 import { keyValue } from "../../../../src/api/gen/mvcc.ts";
 import { MESSAGES } from "../../../../src/api/gen/registry.ts";
-import { decodeJson } from "../../../../node/http/gateway/json-decode.ts";
-import { encodeJson, encodeJsonParts } from "../../../../node/http/gateway/json-encode.ts";
-import { JsonSplitter } from "../../../../node/http/gateway/json-splitter.ts";
-import { checkJson } from "../../../../node/http/gateway/json-syntax.ts";
+import { decodeJson } from "../../../../node/server/http/gateway/json-decode.ts";
+import { encodeJson, encodeJsonParts } from "../../../../node/server/http/gateway/json-encode.ts";
+import { JsonSplitter } from "../../../../node/server/http/gateway/json-splitter.ts";
+import { checkJson } from "../../../../node/server/http/gateway/json-syntax.ts";
 import { messageSpec, plain, records, type Fields } from "../api/oracle.ts";
 import { runs } from "../../../support/runs.ts";
 

@@ -1,6 +1,6 @@
-/** Takes the place of `node/storage/log-thread.ts`: the disk writes without a second thread. */
+/** Takes the place of `node/replica/storage/log-thread.ts`: the disk writes without a second thread. */
 import { machine } from "simulated:machine";
-import type { ThreadWrite } from "../../../../../node/storage/log-thread.ts";
+import type { ThreadWrite } from "../../../../../node/replica/storage/log-thread.ts";
 
 const EIO = -5;
 

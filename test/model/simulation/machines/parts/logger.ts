@@ -1,6 +1,6 @@
-/** Takes the place of `node/runtime/logger.ts` and `src/process/logger.ts`: log lines belong to the trace of the run. */
+/** Takes the place of `node/base/runtime/logger.ts` and `src/process/logger.ts`: log lines belong to the trace of the run. */
 import { machine } from "simulated:machine";
-import type { MemberLogger } from "../../../../../node/runtime/logger.ts";
+import type { MemberLogger } from "../../../../../node/base/runtime/logger.ts";
 
 export function openLogger(): MemberLogger {
   const write = (level: string) => (fields: object, message: string) =>

@@ -1,4 +1,4 @@
-/** Takes the place of `node/auth/passwords.ts`: bcrypt takes long by design, and runs on other threads. */
+/** Takes the place of `node/server/auth/passwords.ts`: bcrypt takes long by design, and runs on other threads. */
 import { machine } from "simulated:machine";
 
 const HASH_MS = 60;

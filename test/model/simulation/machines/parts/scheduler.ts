@@ -1,6 +1,8 @@
-/** Takes the place of `node/runtime/scheduler.ts`. Processes share the program's modules, but each needs a queue of its own. */
+/**
+ * Takes the place of `node/base/runtime/scheduler.ts`. Processes share the program's modules, but each needs a queue of its own.
+ */
 import { machine } from "simulated:machine";
-import { SharedScheduler } from "../../../../../node/runtime/scheduler.ts";
+import { SharedScheduler } from "../../../../../node/base/runtime/scheduler.ts";
 
 const byMachine = new WeakMap<object, { life: number; scheduler: SharedScheduler }>();
 

@@ -1,16 +1,16 @@
-/** Wraps `node/serve.ts`: the services of a simulated member also answer the calls of `calls.ts`. */
+/** Wraps `node/server/serve.ts`: the services of a simulated member also answer the calls of `calls.ts`. */
 import { machine } from "simulated:machine";
-import type { Config } from "../../../../../node/config/config.ts";
-import { HealthService } from "../../../../../node/rpc/handlers/health.ts";
-import { LocalCalls } from "../../../../../node/rpc/local-call.ts";
-import { buildPeerRouter } from "../../../../../node/rpc/peers/peer-service.ts";
-import { buildRouter } from "../../../../../node/rpc/router.ts";
-import { StreamWatchdog } from "../../../../../node/rpc/routing/stream-watchdog.ts";
+import type { Config } from "../../../../../node/base/config/config.ts";
+import { HealthService } from "../../../../../node/server/rpc/handlers/health.ts";
+import { LocalCalls } from "../../../../../node/server/rpc/local-call.ts";
+import { buildPeerRouter } from "../../../../../node/server/rpc/peers/peer-service.ts";
+import { buildRouter } from "../../../../../node/server/rpc/router.ts";
+import { StreamWatchdog } from "../../../../../node/server/rpc/routing/stream-watchdog.ts";
 import {
   type Running,
   serve as serveMember,
   type ServeOptions,
-} from "../../../../../node/serve.ts";
+} from "../../../../../node/server/serve.ts";
 import type { Router } from "../../../../../src/grpc/service.ts";
 import { serveCalls } from "../calls.ts";
 

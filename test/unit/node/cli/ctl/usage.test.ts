@@ -203,7 +203,10 @@ describe("quorate ctl with a member", () => {
     ]);
     assert.equal(code, 0, stderr);
     assert.match(stderr, /ctl\/kv\.ts/);
-    assert.doesNotMatch(stderr, /gen\/registry|ctl\/(commands|member)\.ts|node\/(storage|boot)\//);
+    assert.doesNotMatch(
+      stderr,
+      /gen\/registry|ctl\/(commands|member)\.ts|node\/(replica\/storage|server\/boot)\//,
+    );
   });
 
   it("asks for the password once, however many endpoints there are", async () => {

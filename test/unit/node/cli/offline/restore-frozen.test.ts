@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { DataDir } from "../../../../../node/storage/data-dir.ts";
+import { DataDir } from "../../../../../node/replica/storage/data-dir.ts";
 import { freezeId } from "../../../../../src/api/freeze-alarm.ts";
 import { deleteRangeRequest } from "../../../../../src/api/gen/kv.ts";
 import { AlarmAction, AlarmType } from "../../../../../src/api/gen/maintenance.ts";

@@ -5,11 +5,11 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { commandLine } from "../../../../../node/cli/base/greeting.ts";
-import { readProgress } from "../../../../../node/boot/boot-disk.ts";
+import { readProgress } from "../../../../../node/server/boot/boot-disk.ts";
 import { ENDED_BY_SIGNAL } from "../../../../../node/cli/base/command-io.ts";
-import { etcdRevisionOf } from "../../../../../node/etcd-database/layout.ts";
-import { DataDir } from "../../../../../node/storage/data-dir.ts";
-import { logMetadata } from "../../../../../node/storage/read-only-log.ts";
+import { etcdRevisionOf } from "../../../../../src/etcd-files/layout.ts";
+import { DataDir } from "../../../../../node/replica/storage/data-dir.ts";
+import { logMetadata } from "../../../../../node/replica/storage/read-only-log.ts";
 import { Bucket } from "../../../../../src/backend/buckets.ts";
 import { LevelBackend } from "../../../../../src/backend/level.ts";
 import { toRecordKey, toRecordValue } from "../../../../../src/backend/record.ts";

@@ -8,7 +8,7 @@ import {
   type Transport,
   transportOfArguments,
 } from "../../../../../operator/cluster/model/transport.ts";
-import { loadConfig } from "../../../../../node/config/config.ts";
+import { loadConfig } from "../../../../../node/base/config/config.ts";
 
 const KEY = { namespace: "data", name: "kv" };
 

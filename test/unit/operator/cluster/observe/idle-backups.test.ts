@@ -6,7 +6,7 @@ import {
   TRANSFER_CONTAINER,
 } from "../../../../../operator/cluster/model/transfer-pod.ts";
 import { findIdleBackups } from "../../../../../operator/cluster/observe/idle-backups.ts";
-import { NAMESPACED_RULES } from "../../../../../operator/deploy/rbac.ts";
+import { NAMESPACED_RULES } from "../../../../../operator/api/rbac.ts";
 import { JOB, POD } from "../../../../../operator/kube/resources.ts";
 import { FakeApi } from "../../../../model/operator/fake-api/fake-api.ts";
 import { VirtualTime } from "../../../../model/operator/virtual-time.ts";

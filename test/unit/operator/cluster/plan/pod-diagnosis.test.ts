@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { forgottenDataError } from "../../../../../node/admission/forgotten.ts";
+import { forgottenDataError } from "../../../../../node/replica/disk-identity/forgotten.ts";
 import {
   type ClusterView,
   type MemberSlot,

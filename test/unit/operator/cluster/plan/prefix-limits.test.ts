@@ -2,7 +2,7 @@
 /** `spec.server.prefixLimits` becomes a flag that the members understand. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { loadConfig } from "../../../../../node/config/config.ts";
+import { loadConfig } from "../../../../../node/base/config/config.ts";
 import { specOf } from "../../../../../operator/cluster/model/observed-state.ts";
 import { buildArguments } from "../../../../../operator/cluster/objects/arguments.ts";
 import { acceptSpec } from "../../../../../operator/cluster/plan/spec-acceptance.ts";

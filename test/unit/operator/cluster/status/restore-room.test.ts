@@ -7,7 +7,7 @@ import { askedQuota } from "../../../../../operator/cluster/model/quota.ts";
 import { quantityOf } from "../../../../../operator/api/quantity.ts";
 import { buildView } from "../../../../../operator/cluster/model/cluster-view.ts";
 import { buildSpaceLow } from "../../../../../operator/cluster/status/space.ts";
-import { sampleCluster } from "../../../../../operator/deploy/objects.ts";
+import { sampleCluster } from "../../../../../node/tooling/deploy/objects.ts";
 import { ROOT } from "../../../../support/scan.ts";
 import { observedStateOf } from "../../../../support/fixtures/observed.ts";
 

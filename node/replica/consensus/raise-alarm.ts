@@ -1,0 +1,14 @@
+import { AlarmAction, alarmRequest, encodeAlarmRequest } from "../../../src/api/gen/maintenance.ts";
+import { CommandField } from "../../../src/state-machine/command.ts";
+import { proposeInternal } from "./propose.ts";
+import type { Replica } from "./replica.ts";
+
+/** Raises an alarm through the log, so that all members reject writes from the same entry on. */
+export async function raiseAlarm(
+  context: Replica,
+  alarm: number,
+  memberId: bigint = context.identity.memberId,
+): Promise<void> {
+  const request = alarmRequest({ action: AlarmAction.activate, memberId, alarm });
+  await proposeInternal(context, CommandField.alarm, Buffer.from(encodeAlarmRequest(request)));
+}

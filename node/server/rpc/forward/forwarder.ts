@@ -1,0 +1,135 @@
+/**
+ * Passes the calls of this member's clients to the stand-in, as fast as there is room for their requests and replies. Each call
+ * has its own relay: a stream of `Peer.Forward`. `DESIGN.md` has the rules.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { API_ERRORS } from "../../../../src/api/api-errors.ts";
+import { copyBytes } from "../../../../src/base/bytes.ts";
+import { ConnectionShare } from "../../../../src/grpc/connection-share.ts";
+import type {
+  ServerCall,
+  StreamCall,
+  StreamReceiver,
+  UnaryCall,
+} from "../../../../src/grpc/service.ts";
+import { fail, failWith } from "../../../replica/consensus/fail.ts";
+import { WINDOW_BYTES } from "../../../replica/peer/dialer.ts";
+import type { RpcContext } from "../context.ts";
+import type { ArrivedCall } from "../routing/facts.ts";
+import { DeferredStream } from "../waiting-messages.ts";
+import type { Outbound } from "./relayed-call.ts";
+import { type Move, RelayedStream } from "./relayed-stream.ts";
+import { heldBytesOf, RelayedUnary } from "./relayed-unary.ts";
+
+const DRAIN_POLL_MS = 20;
+/** The responses that wait at the stand-in for more paused streams could fill their lane, and so hold up all other streams. */
+const LONG_PAUSED_MAX = 4;
+
+export class Forwarder {
+  /** Calls and streams that this member has forwarded. */
+  forwardedCount = 0;
+  /** Calls and streams that peers have forwarded to this member, and that are still open. host.ts counts them. */
+  hostedCount = 0;
+  readonly #context: RpcContext;
+  readonly #outbound: Outbound = {
+    calls: new Map(),
+    paused: new Map(),
+  };
+
+  constructor(context: RpcContext) {
+    this.#context = context;
+  }
+
+  /**
+   * Forwards a unary call. A call that has had to wait, or a read that the stand-in has declined or lost, goes back to
+   * `dispatch`.
+   */
+  unary(
+    facts: ArrivedCall<UnaryCall>,
+    request: Uint8Array,
+    dispatch: (request: Uint8Array) => void,
+  ): void {
+    const isShortWrite = !facts.isRead && !facts.isBulky;
+    if (isShortWrite && facts.hasWaitedForCancel) return this.#send(facts, request, null);
+    const { call } = facts;
+    const share = new ConnectionShare(this.#context.memory.responses, call);
+    const bytes = heldBytesOf(facts.replyBytes);
+    const kept = copyBytes(request);
+    const reroute = (): void => {
+      try {
+        // The server counts a canceled write as running until it is answered.
+        if (call.ended || call.hasClientLeft === true) fail(call, API_ERRORS.canceled);
+        else dispatch(kept);
+      } catch (error) {
+        failWith(call, error);
+      }
+    };
+    if (!facts.isRead && !facts.hasWaitedForCancel) {
+      // After a pause of this member, a write and its cancellation arrive together. The stand-in must not get such a write.
+      facts.hasWaitedForCancel = true;
+      setImmediate(reroute);
+    } else if (call.hasBackpressure) call.onConnectionDrained(reroute);
+    else if (facts.isBulky && !share.hasRoomFor(bytes)) share.awaitRoom(bytes, reroute);
+    else this.#send(facts, kept, facts.isRead ? reroute : null);
+  }
+
+  /** Forwards a stream that cannot move, and so fails if the stand-in does. One that has had to wait goes back to `dispatch`. */
+  fixedStream(facts: ArrivedCall<StreamCall>, dispatch: () => StreamReceiver): StreamReceiver {
+    const { requests, responses } = this.#context.memory;
+    const share = new ConnectionShare(responses, facts.call);
+    if (!facts.isBulky || share.hasRoomFor(WINDOW_BYTES)) return this.stream(facts, null);
+    const stream = new DeferredStream(facts.call, requests);
+    share.awaitRoom(WINDOW_BYTES, () => stream.open(dispatch));
+    return stream;
+  }
+
+  stream(facts: ArrivedCall<StreamCall>, move: Move | null): RelayedStream {
+    this.forwardedCount++;
+    return new RelayedStream(this.#context, this.#outbound, facts, move);
+  }
+
+  /** Cancels the call if it is forwarded, and returns whether it was. */
+  cancel(call: ServerCall): boolean {
+    const relayed = this.#outbound.calls.get(call);
+    relayed?.cancel();
+    return relayed !== undefined;
+  }
+
+  /**
+   * Called at each heartbeat. Cancels the writes whose clients have gone, which the server does not report. Also aborts the
+   * relays to peers whose link is down, which grpc-js would keep trying for two minutes, and takes unread streams back.
+   */
+  tick(): void {
+    for (const relayed of this.#outbound.calls.values()) {
+      if (relayed.isAbandoned) relayed.cancel();
+      else if (this.#context.links.activeSinceMs(relayed.peer) === null) relayed.abort();
+    }
+    const { paused } = this.#outbound;
+    const longAgoMs = performance.now() - this.#context.config.electionMs;
+    for (const [relayed, sinceMs] of paused) {
+      if (paused.size <= LONG_PAUSED_MAX || sinceMs > longAgoMs) break;
+      relayed.onUnread();
+    }
+  }
+
+  /**
+   * Waits until this member serves no more calls that its peers have forwarded to it, but at most for `graceMs`. The peers take
+   * their calls back once this member reports that it is stopping.
+   */
+  async drain(graceMs: number): Promise<void> {
+    const endMs = performance.now() + graceMs;
+    while (this.hostedCount > 0 && performance.now() < endMs) await sleep(DRAIN_POLL_MS);
+  }
+
+  stop(): void {
+    for (const [call, relayed] of this.#outbound.calls) {
+      fail(call, API_ERRORS.timeoutConnectionLost);
+      relayed.abort();
+    }
+  }
+
+  #send(facts: ArrivedCall<UnaryCall>, request: Uint8Array, reroute: (() => void) | null): void {
+    this.forwardedCount++;
+    new RelayedUnary(this.#context, this.#outbound, facts, request, reroute);
+  }
+}

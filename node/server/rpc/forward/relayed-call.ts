@@ -1,0 +1,109 @@
+/** What the unary calls and the streams that this member forwards have in common. */
+import type { ForwardHead, ForwardResponse } from "../../../../src/api/gen/peer.ts";
+import { assertDefined } from "../../../../src/base/assert.ts";
+import type { ServerCall } from "../../../../src/grpc/service.ts";
+import type { MemberId } from "../../../../src/raft/types.ts";
+import type { Lane } from "../../../replica/peer/calls.ts";
+import { DAMAGED_MESSAGE } from "../../../replica/peer/checksum.ts";
+import { makeHandshake } from "../../../replica/peer/handshake.ts";
+import { Relay, type RelayListener } from "../../../replica/peer/relay.ts";
+import { certificateName } from "../../../base/tls/certificate-name.ts";
+import type { RpcContext } from "../context.ts";
+import type { ArrivedCall } from "../routing/facts.ts";
+import { loginFor, tokenFactsOf } from "../access/principal.ts";
+import { headerRevisionOf } from "./read-floor.ts";
+
+/** What all forwarded calls of a member hold. */
+export interface Outbound {
+  readonly calls: Map<ServerCall, RelayedCall>;
+  /** The streams whose clients do not read, and since when. Each may hold a whole window of responses. */
+  readonly paused: Map<RelayedCall, number>;
+}
+
+export abstract class RelayedCall<Call extends ServerCall = ServerCall> implements RelayListener {
+  readonly peer: MemberId;
+  protected readonly context: RpcContext;
+  protected readonly outbound: Outbound;
+  protected readonly facts: ArrivedCall<Call>;
+  protected readonly relay: Relay;
+  readonly #lane: Lane;
+
+  constructor(context: RpcContext, outbound: Outbound, facts: ArrivedCall<Call>, lane: Lane) {
+    this.peer = assertDefined(context.states.standIn, "a member that forwards has a stand-in");
+    this.context = context;
+    this.outbound = outbound;
+    this.facts = facts;
+    this.#lane = lane;
+    this.relay = new Relay(context.memory.requests, context.peers.clientOf(this.peer, lane), this);
+    outbound.calls.set(facts.call, this);
+  }
+
+  abstract onResponse(response: ForwardResponse): void;
+
+  onClosed(): void {
+    this.outbound.calls.delete(this.facts.call);
+  }
+
+  onLost(): void {
+    this.onDisconnected();
+  }
+
+  onDisconnected(): void {
+    this.context.paths.onLost(this.peer);
+  }
+
+  onDamaged(): void {
+    this.context.logger.warn({ peer: this.peer }, DAMAGED_MESSAGE);
+  }
+
+  /** Called if the call should leave the stand-in, because its client has long stopped reading. */
+  onUnread(): void {}
+
+  /** Whether the client no longer waits for anything. */
+  get isAbandoned(): boolean {
+    return this.facts.call.ended;
+  }
+
+  /** Cancels the call at the peer. */
+  cancel(): void {
+    if (this.#lane === "short") this.relay.close();
+    else this.relay.reset();
+  }
+
+  /** Gives up on the peer, as if the connection were lost. */
+  abort(): void {
+    this.relay.abort();
+  }
+
+  /**
+   * Raises the read floor for a response that is about to be passed on. Returns false if the response is itself older than the
+   * call's floor. A stand-in waits for the floor's index, but gets none if this member lacked a quorum when it sent the call.
+   */
+  protected admit(response: Uint8Array, appliedIndex: number): boolean {
+    const { floor } = this.context;
+    const { spec, row } = this.facts.rpc;
+    // An answer of the leader has the leader's revision, which the stand-in itself may not have reached.
+    const revision = row.onLeader === undefined ? headerRevisionOf(spec.path, response) : 0;
+    floor.raise(appliedIndex, revision);
+    return revision === 0 || revision >= floor.inForce(this.facts.floor).revision;
+  }
+
+  protected buildHead(more: Pick<ForwardHead, "position" | "replyBytesMax">): ForwardHead {
+    const { context, peer } = this;
+    const { floor, identity, machine } = context;
+    const { call, requiresLeader } = this.facts;
+    return {
+      handshake: makeHandshake(identity, peer),
+      path: call.path,
+      address: call.remoteAddress,
+      tokenFacts: tokenFactsOf(context, call),
+      userAgent: call.header("user-agent") ?? "",
+      requiresLeader,
+      certificateName: certificateName(call),
+      login: loginFor(context, call),
+      appliedIndex: Math.max(machine.appliedIndex, floor.inForce(floor.highest).index),
+      hasLanes: true,
+      ...more,
+    };
+  }
+}

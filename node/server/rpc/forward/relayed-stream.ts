@@ -1,0 +1,190 @@
+/** A client's stream while the stand-in serves it. */
+import { API_ERRORS } from "../../../../src/api/api-errors.ts";
+import { Lease } from "../../../../src/api/gen/methods.ts";
+import type {
+  ForwardEnd,
+  ForwardRequest,
+  ForwardResponse,
+  StreamPosition,
+} from "../../../../src/api/gen/peer.ts";
+import type { Holder } from "../../../../src/base/memory-account.ts";
+import { ConnectionShare } from "../../../../src/grpc/connection-share.ts";
+import { UNREAD } from "../../../../src/grpc/send/lost-reply.ts";
+import type { Status, StreamCall, StreamReceiver } from "../../../../src/grpc/service.ts";
+import { fail } from "../../../replica/consensus/fail.ts";
+import { WINDOW_BYTES } from "../../../replica/peer/dialer.ts";
+import type { RpcContext } from "../context.ts";
+import type { ArrivedCall } from "../routing/facts.ts";
+import { isOverflowing, STREAM_OVERFLOW } from "../waiting-messages.ts";
+import { BELOW_FLOOR } from "./read-floor.ts";
+import { type Outbound, RelayedCall } from "./relayed-call.ts";
+import type { Trail } from "./trail.ts";
+
+/** The peer's responses wait while more than this is queued for the client. */
+const QUEUED_BYTES_MAX = 256 * 1024;
+/** These errors are about the stand-in, and not about the stream. */
+const STAND_IN_ERRORS: ReadonlySet<string> = new Set([
+  API_ERRORS.stopped.text,
+  API_ERRORS.timeout.text,
+]);
+
+/** What a stream needs in order to continue elsewhere afterward. */
+export interface Move {
+  /** Null for a new stream. */
+  readonly position: StreamPosition | null;
+  readonly trail: Trail;
+  /** The peer no longer serves the stream. All responses before `position` have been passed on. */
+  onReturned(position: StreamPosition): void;
+}
+
+export class RelayedStream extends RelayedCall<StreamCall> implements StreamReceiver, Holder {
+  /** A large stream that cannot come back reserves its window in the account `responses`, so that it can always pause. */
+  readonly heldBytes: number;
+  readonly #responses: ConnectionShare;
+  readonly #readAhead: ConnectionShare;
+  readonly #move: Move | null;
+  #responseCount = 0;
+
+  constructor(
+    context: RpcContext,
+    outbound: Outbound,
+    facts: ArrivedCall<StreamCall>,
+    move: Move | null,
+  ) {
+    super(
+      context,
+      outbound,
+      facts,
+      facts.call.path === Lease.leaseKeepAlive.path ? "short" : "streams",
+    );
+    this.#move = move;
+    this.heldBytes = move === null && facts.isBulky ? WINDOW_BYTES : 0;
+    this.#responses = new ConnectionShare(context.memory.responses, facts.call);
+    this.#readAhead = new ConnectionShare(context.memory.readAhead, facts.call);
+    this.#responses.add(this.heldBytes);
+    if (this.heldBytes > 0) context.memory.responses.addHolder(this);
+    this.#send({ head: this.buildHead({ position: move?.position ?? null, replyBytesMax: 0 }) });
+  }
+
+  get progress(): number | null {
+    return this.outbound.paused.has(this) ? this.#responseCount : null;
+  }
+
+  get readProgress(): number {
+    return this.facts.call.readProgress ?? 0;
+  }
+
+  giveWay(): void {
+    this.facts.call.end(UNREAD.status, UNREAD.text);
+  }
+
+  onMessage(message: Uint8Array): void {
+    this.#move?.trail.onRequest(message);
+    this.#send({ messages: [message] });
+  }
+
+  onHalfClose(): void {
+    this.relay.send({ halfClosed: true });
+  }
+
+  onClose(): void {
+    this.#move?.trail.close?.();
+    this.cancel();
+  }
+
+  /** Asks the peer to stop serving the stream, and to send its position. The caller sends no more messages. */
+  recall(): void {
+    this.relay.send({ recall: true });
+  }
+
+  /** Takes the stream back without waiting for the responses that are on their way, if this member has newer events. */
+  maybeOvertake(): boolean {
+    const trail = this.#move?.trail;
+    if (trail === undefined || trail.overtakenAt === 0) return false;
+    trail.staysUntilRevision = trail.overtakenAt;
+    this.#drop();
+    return true;
+  }
+
+  override onUnread(): void {
+    if (this.#move !== null) this.#drop();
+  }
+
+  onResponse({ messages, authorized, end, position, appliedIndex }: ForwardResponse): void {
+    const { call } = this.facts;
+    const trail = this.#move?.trail;
+    this.#responseCount++;
+    if (authorized !== null) trail?.onAuthorized(authorized);
+    for (const message of messages) {
+      const passed = trail === undefined ? [message] : trail.onResponse(message);
+      if (passed === null) return this.#drop();
+      if (!this.admit(message, appliedIndex)) return fail(call, BELOW_FLOOR);
+      for (const each of passed) call.send(each);
+    }
+    if (end !== null || position !== null) this.relay.close();
+    if (end !== null) this.#end(end);
+    else if (position !== null) this.#giveBack(position);
+    else this.#maybePause();
+  }
+
+  override onClosed(): void {
+    super.onClosed();
+    this.#endPause();
+    this.#responses.close();
+    this.context.memory.responses.removeHolder(this);
+  }
+
+  override onLost(): void {
+    super.onLost();
+    this.#drop();
+  }
+
+  #end({ status, text }: ForwardEnd): void {
+    if (this.#move !== null && STAND_IN_ERRORS.has(text)) this.#giveBack();
+    else this.facts.call.end(status as Status, text);
+  }
+
+  #drop(): void {
+    this.cancel();
+    this.#giveBack();
+  }
+
+  #giveBack(reported?: StreamPosition): void {
+    if (this.#move === null) return fail(this.facts.call, API_ERRORS.timeoutConnectionLost);
+    const { trail } = this.#move;
+    const position = trail.position(reported);
+    trail.close?.();
+    this.#move.onReturned(position);
+  }
+
+  /**
+   * Pauses the peer while the client reads too slowly. If the client's whole connection is congested, that is as soon as anything
+   * is queued for this stream. If there is no memory for the window of another watch, the watch comes back instead.
+   */
+  #maybePause(): void {
+    const { call } = this.facts;
+    const { paused } = this.outbound;
+    const bytesMax = call.hasBackpressure ? 0 : QUEUED_BYTES_MAX;
+    if (call.queuedBytes <= bytesMax || paused.has(this)) return;
+    if (this.#move !== null && !this.#readAhead.hasRoom) return this.#drop();
+    this.#readAhead.add(WINDOW_BYTES - this.heldBytes);
+    paused.set(this, performance.now());
+    this.relay.pause();
+    call.onDrained(bytesMax, () => {
+      this.#endPause();
+      this.relay.resume();
+    });
+  }
+
+  #endPause(): void {
+    this.outbound.paused.delete(this);
+    this.#readAhead.add(-this.#readAhead.bytes);
+  }
+
+  #send(request: Partial<ForwardRequest>): void {
+    if (!isOverflowing(this.context.memory.requests, this.relay.unsentBytes))
+      return this.relay.send(request);
+    this.cancel();
+    fail(this.facts.call, STREAM_OVERFLOW);
+  }
+}

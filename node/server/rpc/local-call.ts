@@ -1,0 +1,405 @@
+/**
+ * Calls the member's own methods inside the process, on behalf of a client. The Lock and Election services and the JSON API work
+ * this way. The calls pass through the same router as calls from the network, so the same checks apply (learner, leader, user,
+ * permission).
+ */
+import type { PeerCertificate } from "node:tls";
+import type { MethodSpec } from "../../../src/api/method.ts";
+import { copyBytes } from "../../../src/base/bytes.ts";
+import { readParts, takeRoom } from "../../../src/grpc/send/long-message.ts";
+import { type UnsentShare, StreamShare } from "../../../src/grpc/send/unsent-share.ts";
+import {
+  Status,
+  type CallObserver,
+  type LongMessage,
+  type MessageCounts,
+  type Method,
+  type Router,
+  type ReplySource,
+  type ServerCall,
+  type StreamCall,
+  type UnaryCall,
+  type StreamReceiver,
+} from "../../../src/grpc/service.ts";
+import { PartedReply, toCallError } from "./local-parts.ts";
+
+/** The client that a call is made for. A `ServerCall` can be passed, even after it has ended. */
+export type Caller = Pick<ServerCall, "header" | "remoteAddress" | "certificate" | "reconnect"> & {
+  /** The client's own call, if this one is a step of it. A write that has not entered the log is dropped when that call ends. */
+  readonly parent?: Pick<ServerCall, "ended"> | null;
+  /** Counts the messages of a stream until they are consumed. */
+  readonly unsent?: UnsentShare;
+  /** See `StreamCall.readProgress`. */
+  readonly readProgress?: number;
+};
+
+/** Receives the responses of a local call. Nothing is called after `onEnd`. */
+export interface LocalListener {
+  /** A whole message; the bytes belong to the listener. */
+  onMessage(message: Uint8Array): void;
+  /** Takes the place of `onMessage` for a reply that comes in parts. Only a unary call needs it. */
+  onParts?(reply: PartedReply): void;
+  /** Takes the place of `onMessage` for `StreamCall.sendLong`, and settles like it. Without it, the parts are joined. */
+  onLongMessage?(message: LongMessage): Promise<void>;
+  /** Called exactly once, unless the caller canceled. `openStream` may call it before it returns. */
+  onEnd(status: Status, text: string): void;
+}
+
+/** The caller's side of a stream. */
+export interface LocalStream {
+  /** Sends a message, which may be reused afterwards. Ignored once the stream has ended. */
+  write(message: Uint8Array): void;
+  halfClose(): void;
+  /** Called when the listener no longer holds these bytes: the method may then send more. */
+  consumed(bytes: number): void;
+  /** Ends the stream. The method is notified, the listener is not. */
+  cancel(status: Status): void;
+}
+
+export interface LocalCallsOptions {
+  readonly router: Router;
+  /** Counts the calls. Null if they are part of calls that are counted already. */
+  readonly observer: CallObserver | null;
+  readonly onError: (error: unknown, where: string) => void;
+}
+
+/** A longer reply counts as unsent until it is written, which takes several turns. */
+export const SHORT_BYTES_MAX: number = 48 * 1024;
+const UNKNOWN_METHOD = { status: Status.unimplemented, text: "unknown method" } as const;
+
+export class LocalCalls {
+  readonly #options: LocalCallsOptions;
+
+  constructor(options: LocalCallsOptions) {
+    this.#options = options;
+  }
+
+  /** Rejects with the status and text that the method ended with, or with the reason of `signal`. */
+  async unary<Request, Response>(
+    caller: Caller,
+    method: MethodSpec<Request, Response>,
+    request: Request,
+    signal: AbortSignal,
+  ): Promise<Response> {
+    const body = copyBytes(method.encodeRequest(request));
+    return method.decodeResponse(await this.unaryBytes(caller, method.path, body, signal));
+  }
+
+  /** Like `unary`, with encoded messages. The caller owns the reply, and may reuse the request once this returns. */
+  async unaryBytes(
+    caller: Caller,
+    path: string,
+    request: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<Uint8Array> {
+    const reply = await this.unaryReply(caller, path, request, signal);
+    if (reply instanceof Uint8Array) return reply;
+    const parts: Uint8Array[] = [];
+    for await (const part of reply.parts()) parts.push(copyBytes(part));
+    return Buffer.concat(parts);
+  }
+
+  /** Like `unaryBytes`, but does not join a reply that comes in parts. */
+  unaryReply(
+    caller: Caller,
+    path: string,
+    request: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<Uint8Array | PartedReply> {
+    const { promise, resolve, reject } = Promise.withResolvers<Uint8Array | PartedReply>();
+    if (signal.aborted) {
+      reject(signal.reason);
+      return promise;
+    }
+    let reply: Uint8Array | PartedReply | null = null;
+    const call = this.#begin(caller, path, {
+      onMessage: (message) => (reply = message),
+      onParts: (parted) => (reply = parted),
+      onEnd: (status, text) => {
+        signal.removeEventListener("abort", onAbort);
+        if (status === Status.ok && reply !== null) resolve(reply);
+        else reject(toCallError(status, text));
+      },
+    });
+    const onAbort = (): void => {
+      call.cancel(Status.cancelled);
+      reject(signal.reason);
+    };
+    signal.addEventListener("abort", onAbort, { once: true });
+    call.start(request);
+    return promise;
+  }
+
+  openStream(caller: Caller, path: string, listener: LocalListener): LocalStream {
+    const call = this.#begin(caller, path, listener);
+    call.start(null);
+    return call;
+  }
+
+  #begin(caller: Caller, path: string, listener: LocalListener): LocalCall {
+    return new LocalCall(this.#options, caller, path, listener);
+  }
+}
+
+/**
+ * Both ends of one call:
+ * - The method sees a `UnaryCall` or a `StreamCall`, as it does for a call from the network (src/grpc/service.ts). What it sends
+ *   goes to the listener. It ends the call with a reply or with `end`.
+ * - The caller sees a `LocalStream`, which has `write`, `halfClose`, `consumed`, and `cancel`. It ends the call with `cancel`.
+ *
+ * Every end goes through `#close`. There is no socket, so the bytes that count as queued are those that the listener has not
+ * consumed yet. A method that waits for its queue to drain therefore waits for the listener.
+ */
+class LocalCall implements UnaryCall, StreamCall, LocalStream {
+  context: unknown = null;
+  user = "";
+  messages: MessageCounts | null = null;
+  ended = false;
+  readonly path: string;
+  /** Asks the client to use a new connection. Present only if the `Caller` offers it. */
+  readonly reconnect?: (ageMsMin: number) => boolean;
+  readonly #options: LocalCallsOptions;
+  readonly #caller: Caller;
+  /** Null if the router has no method at `path`. */
+  readonly #method: Method | null;
+  readonly #listener: LocalListener;
+  readonly #startMs: number = performance.now();
+  /** The method's receiver for what the caller writes. Null unless this is an open stream. */
+  #receiver: StreamReceiver | null = null;
+  /** The bytes that the listener has received, but not yet reported as consumed. */
+  #unconsumedBytes = 0;
+  /** Those bytes and the expected ones in the caller's share, if it has one. */
+  readonly #share: StreamShare | null;
+  #expectedBytes = 0;
+  #isSendingLong = false;
+  /** `#onDrained` is called once `#unconsumedBytes` has fallen to this. */
+  #drainedBytesMax = 0;
+  #onDrained: (() => void) | null = null;
+
+  constructor(options: LocalCallsOptions, caller: Caller, path: string, listener: LocalListener) {
+    this.#options = options;
+    this.#caller = caller;
+    this.#share = caller.unsent === undefined ? null : new StreamShare(caller.unsent);
+    this.path = path;
+    if (caller.reconnect !== undefined) this.reconnect = caller.reconnect.bind(caller);
+    this.#listener = listener;
+    this.#method = options.router.get(path) ?? null;
+  }
+
+  get remoteAddress(): string {
+    return this.#caller.remoteAddress;
+  }
+
+  get certificate(): PeerCertificate | null {
+    return this.#caller.certificate;
+  }
+
+  get hasClientLeft(): boolean {
+    return this.#caller.parent?.ended === true;
+  }
+
+  get queuedBytes(): number {
+    return this.#unconsumedBytes;
+  }
+
+  get connectionQueuedBytes(): number {
+    return this.#unconsumedBytes;
+  }
+
+  get hasBackpressure(): boolean {
+    return false;
+  }
+
+  onConnectionDrained(callback: () => void): void {
+    callback();
+  }
+
+  get roomBytes(): number {
+    return this.#caller.unsent?.roomFor(this.#unconsumedBytes === 0 ? Infinity : 0) ?? Infinity;
+  }
+
+  get awaitsClient(): boolean {
+    const isUnread = this.#isSendingLong || this.#unconsumedBytes > 0;
+    return isUnread || this.#caller.unsent?.isSocketFull === true;
+  }
+
+  get readProgress(): number {
+    return this.#caller.readProgress ?? 0;
+  }
+
+  onRoom(bytes: number, callback: () => void): void {
+    this.#caller.unsent?.onRoom(this, bytes, () => this.#runGuarded(callback));
+  }
+
+  expectReply(estimatedBytes: number): void {
+    if (this.ended) return;
+    const bytes = Math.trunc(estimatedBytes);
+    this.#expectedBytes += bytes;
+    this.#share?.add(bytes);
+  }
+
+  header(name: string): string | undefined {
+    return this.#caller.header(name);
+  }
+
+  /** Runs the method. `request` is null for a stream, whose requests come through `write`. */
+  start(request: Uint8Array | null): void {
+    const method = this.#method;
+    if (method === null) {
+      this.end(UNKNOWN_METHOD.status, UNKNOWN_METHOD.text);
+      return;
+    }
+    this.#options.observer?.onStart(method, this.path, this);
+    this.#runGuarded(() => {
+      if (method.kind === "unary") {
+        if (request !== null) method.handle(this, request);
+        return;
+      }
+      this.#receiver = method.open(this);
+      // The service may have ended the call in `open`: its receiver still needs `onClose`.
+      if (this.ended) this.#closeReceiver();
+    });
+  }
+
+  /** Does nothing, because the JSON API answers with a body alone. */
+  sendHeader(): void {}
+
+  reply(message: Uint8Array): void {
+    if (!this.ended) this.#replyWithoutCopy(copyBytes(message));
+  }
+
+  replyWhole(parts: readonly Uint8Array[]): void {
+    if (!this.ended) this.#replyWithoutCopy(Buffer.concat(parts));
+  }
+
+  replyParts(size: number, source: ReplySource): void {
+    if (this.ended) return source.onDropped();
+    this.#replyInParts(size, source);
+  }
+
+  send(message: Uint8Array): void {
+    if (!this.ended) this.#sendWithoutCopy(copyBytes(message));
+  }
+
+  sendParts(parts: readonly Uint8Array[]): void {
+    if (!this.ended) this.#sendWithoutCopy(Buffer.concat(parts));
+  }
+
+  async sendLong(message: LongMessage): Promise<void> {
+    if (this.ended) return;
+    if (this.#listener.onLongMessage === undefined)
+      return this.sendParts(await readParts(this, message));
+    if (this.messages !== null) this.messages.sent++;
+    this.#isSendingLong = true;
+    let heldBytes = 0;
+    // Each part counts as unsent until the listener asks for the next.
+    const parts = message.parts.map((part) => {
+      const read = async (): Promise<Uint8Array> => {
+        this.expectReply(-heldBytes);
+        this.#isSendingLong = false;
+        await takeRoom(this, (heldBytes = part.bytes));
+        this.#isSendingLong = true;
+        return await part.read();
+      };
+      return { bytes: part.bytes, read };
+    });
+    await this.#listener.onLongMessage({ bytes: message.bytes, parts });
+    this.expectReply(-heldBytes);
+    this.#isSendingLong = false;
+  }
+
+  #sendWithoutCopy(message: Uint8Array): void {
+    if (this.messages !== null) this.messages.sent++;
+    this.#unconsumedBytes += message.length;
+    this.#share?.add(message.length);
+    this.#listener.onMessage(message);
+  }
+
+  /** Calls back at once, because `sendParts` has already copied the parts. */
+  onSent(callback: () => void): void {
+    callback();
+  }
+
+  /** As on a network call, calls back once the queued bytes have fallen to half of `limitBytes`. */
+  onDrained(limitBytes: number, callback: () => void): void {
+    if (this.ended) return;
+    this.#drainedBytesMax = limitBytes / 2;
+    if (this.#unconsumedBytes <= this.#drainedBytesMax) callback();
+    else this.#onDrained = callback;
+  }
+
+  end(status: Status, text: string): void {
+    if (this.ended) return;
+    this.#close(status, text);
+    this.#listener.onEnd(status, text);
+  }
+
+  write(message: Uint8Array): void {
+    if (this.ended) return;
+    if (this.messages !== null) this.messages.received++;
+    this.#runGuarded(() => this.#receiver?.onMessage(message));
+  }
+
+  halfClose(): void {
+    if (!this.ended) this.#runGuarded(() => this.#receiver?.onHalfClose());
+  }
+
+  consumed(bytes: number): void {
+    this.#unconsumedBytes -= bytes;
+    this.#share?.add(-bytes);
+    const callback = this.#onDrained;
+    if (callback === null || this.ended || this.#unconsumedBytes > this.#drainedBytesMax) return;
+    this.#onDrained = null;
+    this.#runGuarded(callback);
+  }
+
+  cancel(status: Status): void {
+    this.#share?.add(-Infinity);
+    if (this.ended) return;
+    this.#close(status);
+    const method = this.#method;
+    if (method?.kind === "unary") this.#runGuarded(() => method.onCancel?.(this));
+  }
+
+  /** Ends the call with a reply. The listener keeps `message`, so nothing else may use those bytes. */
+  #replyWithoutCopy(message: Uint8Array): void {
+    if (message.length > SHORT_BYTES_MAX && this.#share !== null)
+      return this.#replyInParts(message.length, message);
+    this.#listener.onMessage(message);
+    this.end(Status.ok, "");
+  }
+
+  #replyInParts(size: number, source: ReplySource | Uint8Array): void {
+    this.#listener.onParts?.(new PartedReply(size, source, this.#caller, this.#caller.unsent));
+    this.end(Status.ok, "");
+  }
+
+  #close(status: Status, text: string = ""): void {
+    this.expectReply(-this.#expectedBytes);
+    this.ended = true;
+    this.#onDrained = null;
+    this.#closeReceiver();
+    if (this.#method === null) return;
+    const elapsedMs = performance.now() - this.#startMs;
+    const { observer } = this.#options;
+    if (status !== Status.ok) observer?.onFailed?.(this.#method, this, status, text, elapsedMs);
+    observer?.onEnd(this.#method, this.path, status, elapsedMs, this);
+  }
+
+  /** Calls the receiver's `onClose` in a microtask, because the service's code may still be running. */
+  #closeReceiver(): void {
+    const receiver = this.#receiver;
+    this.#receiver = null;
+    if (receiver !== null) queueMicrotask(() => receiver.onClose());
+  }
+
+  /** Runs code of the service. If that throws, reports the error and ends the call with INTERNAL. */
+  #runGuarded(run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      this.#options.onError(error, this.path);
+      this.end(Status.internal, "internal server error");
+    }
+  }
+}

@@ -1,0 +1,145 @@
+/**
+ * Answers puts, deletions, and transactions. A response with a few rows in memory is sent at once. Any other is sent like
+ * a list (range-reply.ts): a large one waits for the account `responses`, is read in slices, and is dropped if its caller leaves.
+ *
+ * A write cannot wait for its connection as a read does, because a client that never reads would then hold up compactions. So
+ * while the connection has backpressure, every response with rows counts as large.
+ */
+import { API_ERRORS, type ApiError, GRPC_STATUS, toError } from "../../../../src/api/api-errors.ts";
+import { appendHeader } from "../../../../src/api/fast-encoders.ts";
+import { QuorateError } from "../../../../src/base/errors.ts";
+import { ConnectionShare } from "../../../../src/grpc/connection-share.ts";
+import { lostReply } from "../../../../src/grpc/send/lost-reply.ts";
+import type { Status, UnaryCall } from "../../../../src/grpc/service.ts";
+import type { Pin } from "../../../../src/mvcc/pins.ts";
+import type { Revision } from "../../../../src/mvcc/revision.ts";
+import { PART_BYTES, type RowFields } from "../../../../src/mvcc/row-fields.ts";
+import type { OpReply } from "../../../../src/state-machine/reply.ts";
+import { assertDefined } from "../../../../src/base/assert.ts";
+import type { KvContext } from "../context.ts";
+import { replyGathered } from "./gathered-reply.ts";
+import { RangeReply } from "./range-reply.ts";
+import { expectedBytesOf } from "./range.ts";
+import { appendBody } from "./txn-encoding.ts";
+import { type OpRead, readsOf, ResponseRows, rowsAtHand } from "./txn-rows.ts";
+
+interface OpResult {
+  readonly op: OpReply;
+  readonly revision: Revision;
+  /** Protects all rows of `op` from compaction. May be null if it has none. */
+  readonly pin: Pin | null;
+  /** Called after reads that may have waited, since users and roles can change meanwhile. Its error replaces the reply. */
+  readonly check?: () => ApiError | null;
+}
+
+/** Reads the rows of an operation, and replies. Releases the pin afterward, also after a failure. */
+export function replyOp(context: KvContext, call: UnaryCall, result: OpResult): void {
+  const { op, revision, pin } = result;
+  const { store } = context.machine;
+  try {
+    const reads = readsOf(store, op);
+    const lacksRoom = reads.length > 0 && (call.hasBackpressure || call.roomBytes < Infinity);
+    const byOp = lacksRoom ? null : rowsAtHand(store, reads);
+    if (byOp === null) {
+      replyLikeList(context, call, result, reads, expectedBytesOfAll(context, reads));
+      return;
+    }
+    const { ids, raftTerm } = context.header(revision);
+    replyGathered(call, (writer) => {
+      appendBody(writer, op, byOp);
+      appendHeader(writer, ids, revision, raftTerm);
+    });
+  } catch (error) {
+    failReply(call, error);
+  }
+  pin?.release();
+}
+
+function failReply(call: UnaryCall, thrown: unknown): void {
+  const { code, message } = QuorateError.from(thrown);
+  const { status, text } = lostReply(call, { status: GRPC_STATUS[code] as Status, text: message });
+  call.end(status, text);
+}
+
+function expectedBytesOfAll(context: KvContext, reads: readonly OpRead[]): number {
+  const recordBytes = Math.ceil(context.machine.store.averageRecordBytes);
+  let bytes = 0;
+  for (const read of reads) {
+    if (read.kind === "versions") bytes += read.versions.length * recordBytes;
+    else if (read.op.kind === "deleteRange") bytes += read.op.deleted * recordBytes;
+    else if (!read.query.countOnly) bytes += expectedBytesOf(context, read.query);
+  }
+  return bytes;
+}
+
+function replyLikeList(
+  context: KvContext,
+  call: UnaryCall,
+  result: OpResult,
+  reads: readonly OpRead[],
+  expectedBytes: number,
+): void {
+  const { machine, memory } = context;
+  const begin = (): void => {
+    if (!call.ended && context.machine === machine) {
+      void readAndSend(context, call, result, reads, expectedBytes);
+      return;
+    }
+    // Unless the caller has left, a snapshot has replaced the store.
+    failReply(call, toError(API_ERRORS.timeout));
+    result.pin?.release();
+  };
+  const isLarge = expectedBytes > PART_BYTES || call.hasBackpressure;
+  const share = new ConnectionShare(memory.responses, call);
+  const bytes = reservedBytesOf(context, call, expectedBytes);
+  if (isLarge && !share.hasRoomFor(bytes)) share.awaitRoom(bytes, begin);
+  else begin();
+}
+
+/** Only this reservation limits how many reads from disk begin under backpressure, so it then allows for large values. */
+function reservedBytesOf({ diskReads }: KvContext, call: UnaryCall, expectedBytes: number): number {
+  return Math.max(expectedBytes, call.hasBackpressure ? diskReads.expectedBytes : 0);
+}
+
+/** Replies synchronously unless the reads are long or need the disk. Never rejects. */
+async function readAndSend(
+  context: KvContext,
+  call: UnaryCall,
+  result: OpResult,
+  reads: readonly OpRead[],
+  expectedBytes: number,
+): Promise<void> {
+  const { diskReads, machine } = context;
+  const pin = assertDefined(result.pin, "the rows of a reply are pinned");
+  const reply = new RangeReply(context, call, reservedBytesOf(context, call, expectedBytes));
+  const { rows } = reply;
+  const fill = async (again: RowFields, pinned: Pin): Promise<void> => {
+    for (const step of new ResponseRows(machine.store, pinned, again).fill(result.op, reads))
+      await step;
+  };
+  try {
+    const filling = new ResponseRows(machine.store, pin, rows).fill(result.op, reads);
+    let step = filling.next();
+    const isShortDiskRead = step.done !== true && expectedBytes <= PART_BYTES;
+    const readBytes = isShortDiskRead ? diskReads.expectedBytes : 0;
+    call.expectReply(readBytes);
+    for (; step.done !== true; step = filling.next()) await step.value;
+    call.expectReply(-readBytes);
+    if (isShortDiskRead) diskReads.onRead(rows.bytes);
+    const error = result.check?.() ?? null;
+    if (error !== null) throw toError(error);
+    if (reply.hasOutgrownRoom && context.machine === machine) {
+      reply.abort();
+      return replyLikeList(context, call, result, reads, rows.bytes);
+    }
+    // Without a count, the head of a range is only the header, which all these responses begin with.
+    const summary = { revision: result.revision, count: 0, more: false, next: null };
+    const sending = reply.send({ kind: "rows", ...summary }, { position: pin, fill });
+    if (sending !== null) await sending;
+  } catch (error) {
+    reply.abort();
+    // Even a call that has ended needs an answer, because its connection counts it as abandoned until then.
+    failReply(call, error);
+  }
+  pin.release();
+}
