@@ -113,7 +113,7 @@ export class DelayEvents {
       return;
     }
     const cpuWaits = this.#takeCpuWaits();
-    // Judge the stall later in this turn, because timers run before a SIGCONT is delivered.
+    // Judge the stall later in this iteration of the event loop, because timers run before a SIGCONT is delivered.
     setImmediate(() => this.#onStall({ stallMs: lateMs, cpuMs, ...cpuWaits }));
   }
 

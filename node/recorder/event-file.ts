@@ -11,7 +11,7 @@
  * ```
  */
 import { open, readFile } from "node:fs/promises";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { decodeMemberEvent, encodeMemberEvent } from "../../src/api/gen/events.ts";
 import type { MemberEvent } from "../../src/api/gen/events.ts";
 import { crc32c } from "../../src/base/checksum.ts";
@@ -22,8 +22,8 @@ const CRC_BYTES = 4;
 const HEAD_BYTES = CRC_BYTES + 2;
 /** The file is rewritten once it has grown by this much. The rewrite drops replaced and evicted events. */
 const GROWTH_BYTES_MAX = 256 * 1024;
-/** The most events that are encoded or decoded in one turn of the event loop. That takes a few milliseconds at most. */
-export const EVENTS_PER_TURN = 500;
+/** The most events that are encoded or decoded in one iteration of the event loop. That takes a few milliseconds at most. */
+export const EVENTS_PER_ITERATION = 500;
 
 export class EventFile {
   readonly #path: string;
@@ -52,7 +52,7 @@ export class EventFile {
       if (event === null) break;
       bySequence.set(event.sequence, event);
       at = end;
-      if (count % EVENTS_PER_TURN === 0) await nextTurn();
+      if (count % EVENTS_PER_ITERATION === 0) await nextIteration();
     }
     return [...bySequence.values()].toSorted((a, b) => a.sequence - b.sequence);
   }
@@ -69,9 +69,9 @@ export class EventFile {
 
   async rewrite(events: readonly MemberEvent[]): Promise<void> {
     const parts: Buffer[] = [MAGIC];
-    for (let at = 0; at < events.length; at += EVENTS_PER_TURN) {
-      if (at > 0) await nextTurn();
-      parts.push(encodeRecords(events.slice(at, at + EVENTS_PER_TURN)));
+    for (let at = 0; at < events.length; at += EVENTS_PER_ITERATION) {
+      if (at > 0) await nextIteration();
+      parts.push(encodeRecords(events.slice(at, at + EVENTS_PER_ITERATION)));
     }
     await replaceFile(this.#path, (file) => file.writeFile(Buffer.concat(parts)), {
       isAdvisory: true,

@@ -68,7 +68,7 @@ import type { MemberTls } from "../base/tls/credentials.ts";
 import { openTls, requirePeerCertificates } from "./boot/open-tls.ts";
 import { HANDSHAKE_MS_MAX } from "../base/tls/handshake.ts";
 
-/** This limit is high because one message carries everything that a turn of the Raft loop has for a peer. */
+/** This limit is high because one message carries everything that a cycle of the Raft loop has for a peer. */
 const PEER_MESSAGE_BYTES_MAX = 512 * 1024 * 1024;
 /**
  * A peer that has lost power closes no connection. So a peer that is silent for this long gets a PING, and 20 seconds to answer.
@@ -320,8 +320,8 @@ function startPolls(
 ): () => void {
   return member.heartbeats.every(member.config.electionMs, () => {
     // The watchdog ends the streams that require a leader once there has been none for a while. A member that forwards its calls
-    // to a peer (its stand-in) can serve them without knowing a leader.
-    watchdog.poll(member.leader() !== NO_MEMBER || member.states.standIn !== null);
+    // to a peer (its forwarding peer) can serve them without knowing a leader.
+    watchdog.poll(member.leader() !== NO_MEMBER || member.states.forwardingPeer !== null);
     slow.tick();
     stalls.poll();
   });

@@ -164,9 +164,9 @@ interface CommonMethods<View> {
 }
 
 export interface IterateOptions {
-  /** Iterates in descending order. Allowed only in the turn of the event loop in which the view was taken. */
+  /** Iterates in descending order. Allowed only in the iteration of the event loop in which the view was taken. */
   readonly reverse?: boolean;
-  /** How many bytes the iterator fetches from LevelDB at a time. Each fetch waits for a turn of the event loop. */
+  /** How many bytes the iterator fetches from LevelDB at a time. Each fetch waits for an iteration of the event loop. */
   readonly readBytes?: number;
   /** Returns the summaries of records in value files (`values/summary.ts`) instead of reading them. */
   readonly summaries?: boolean;

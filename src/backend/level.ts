@@ -66,8 +66,8 @@ const ABOVE_ALL_KEYS: Uint8Array = Uint8Array.of(0xff);
  */
 const PROBE_KEY: Uint8Array = Uint8Array.of(0xfe);
 
-/** Operations added to the native batch in one turn of the event loop, which takes about 5 ms. */
-const OPERATIONS_PER_TURN = 8_000;
+/** Operations added to the native batch in one iteration of the event loop, which takes about 5 ms. */
+const OPERATIONS_PER_ITERATION = 8_000;
 /**
  * A native batch never shrinks. So it is replaced after a commit that may take more than this in a memtable, and the garbage
  * collector frees it.
@@ -486,10 +486,12 @@ function memtableBytesOf(operations: Batch): number {
   return bytes * MEMTABLE_WASTE;
 }
 
-/** Adds the operations of one turn to the native batch, from the position `from` on. Returns the position of the next one. */
+/**
+ * Adds the operations of one iteration to the native batch, from the position `from` on. Returns the position of the next one.
+ */
 function fill(batch: NativeBatch, operations: Batch, from: number): number {
   let at = from;
-  for (let records = 0; at < operations.length && records < OPERATIONS_PER_TURN; at++) {
+  for (let records = 0; at < operations.length && records < OPERATIONS_PER_ITERATION; at++) {
     const operation = operations[at] as Batch[number];
     if (operation.type === "put") batch._put(operation.key, operation.value);
     else if (operation.type === "del") batch._del(operation.key);

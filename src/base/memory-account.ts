@@ -3,7 +3,7 @@
  *
  * - A call waits while its connection has no room (`ConnectionShare`). Clients take turns.
  * - If a holder's client has stopped while other calls wait, the holder first frees what can be read again.
- * - A holder gives way only if its client has stopped for a long time, and meanwhile no waiting call got its turn, or a
+ * - A holder is evicted only if its client has stopped for a long time, and meanwhile no waiting call got its turn, or a
  *   compaction has waited for it.
  *
  * An account rejects nothing. A call that has begun may exceed the limit, because it would otherwise wait for itself.
@@ -30,7 +30,7 @@ export interface Waiter {
 export interface Holder {
   /** Changes whenever the client has finished a part. Null while the call waits for the member. */
   readonly progress: number | null;
-  /** Changes whenever the client reads anything. A client that is merely slow does not give way. */
+  /** Changes whenever the client reads anything. A client that is merely slow is not evicted. */
   readonly readProgress?: number;
   readonly heldBytes: number;
   readonly delaysCompaction?: boolean;
@@ -39,7 +39,7 @@ export interface Holder {
   /** Called while `delaysCompaction` is true. May read the remaining data, so that the compaction can continue. */
   onCompactionWaiting?(): void;
   /** Ends the call, and frees all that it holds. */
-  giveWay(): void;
+  evict(): void;
 }
 
 interface Stall {
@@ -126,7 +126,7 @@ export class MemoryAccount {
     if (bytes < 0) this.wake();
   }
 
-  /** Resumes the waiter in a later turn of the event loop. */
+  /** Resumes the waiter in a later iteration of the event loop. */
   wait(waiter: Waiter): void {
     this.#waiting.push(waiter.caller, waiter);
     this.#startSweeper();
@@ -221,6 +221,6 @@ export class MemoryAccount {
     const callsMs = holdsUpCalls ? Math.min(stall.unreadMs, this.#stuckMs) : 0;
     if (Math.max(callsMs, stall.compactionMs) < this.#patienceMs) return;
     this.removeHolder(holder);
-    holder.giveWay();
+    holder.evict();
   }
 }

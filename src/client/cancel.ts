@@ -5,8 +5,8 @@ export interface Cancelable {
 }
 
 /**
- * Cancels now, and again in the next turn. grpc-js starts a call in a microtask, even if the call was canceled before that. The
- * server would then get no reset, and would keep a call whose responses nothing reads.
+ * Cancels now, and again in the next iteration of the event loop. grpc-js starts a call in a microtask, even if the call was
+ * canceled before that. The server would then get no reset, and would keep a call whose responses nothing reads.
  */
 export function cancelCall(call: Cancelable): void {
   call.cancel();

@@ -11,7 +11,7 @@ import type { PeerCertificate } from "node:tls";
 import { inflateGzip } from "./receive/compression.ts";
 import type { ConnectionIntake } from "./receive/connection-intake.ts";
 import type { DeadlineEntry } from "./deadlines.ts";
-import type { TurnEndListener, Engine } from "./engine.ts";
+import type { IterationEndListener, Engine } from "./engine.ts";
 import { ErrorCode, MESSAGE_PREFIX_BYTES, readUint32 } from "./frame.ts";
 import { CALL_BYTES, UNBEGUN_CALL_BYTES } from "./limits.ts";
 import { MessageReader, type MessageSink } from "./receive/message-reader.ts";
@@ -59,7 +59,13 @@ const TIMEOUT_MS_MIN = 1e-3;
 const TOO_MANY_UNFINISHED = "grpc: too many unfinished messages";
 
 export class Call
-  implements UnaryCall, StreamCall, StreamConsumer, MessageSink, DeadlineEntry, TurnEndListener
+  implements
+    UnaryCall,
+    StreamCall,
+    StreamConsumer,
+    MessageSink,
+    DeadlineEntry,
+    IterationEndListener
 {
   // `ServerCall` and `UnaryCall` document these five fields.
   context: unknown = null;
@@ -392,8 +398,10 @@ export class Call
     }
   }
 
-  /** Tells the service that its streaming call has ended. `engine.defer` schedules this for the end of the event-loop turn. */
-  onTurnEnd(): void {
+  /**
+   * Tells the service that its streaming call has ended. `engine.defer` schedules this for the end of the event-loop iteration.
+   */
+  onIterationEnd(): void {
     const receiver = this.#receiver;
     this.#receiver = null;
     receiver?.onClose();

@@ -1,12 +1,12 @@
 /**
- * Provides a monotonic clock that is read at most once in each turn of the event loop, because reading it costs as much as
+ * Provides a monotonic clock that is read at most once in each iteration of the event loop, because reading it costs as much as
  * decoding a request's headers.
  */
-export class TurnClock {
+export class IterationClock {
   #now = 0;
   #stale = true;
 
-  /** Milliseconds, as of the first call in this turn. */
+  /** Milliseconds, as of the first call in this iteration. */
   now(): number {
     if (this.#stale) {
       this.#now = performance.now();
@@ -15,7 +15,7 @@ export class TurnClock {
     return this.#now;
   }
 
-  /** Call this when a turn begins or ends. */
+  /** Call this when an iteration begins or ends. */
   expire(): void {
     this.#stale = true;
   }

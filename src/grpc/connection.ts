@@ -283,7 +283,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   /** Handles bytes from the client. The first ones are the preface. */
   receive(chunk: Buffer): void {
     const { engine } = this;
-    // The clock caches the time, and a new turn of the event loop has begun.
+    // The clock caches the time, and a new iteration of the event loop has begun.
     engine.clock.expire();
     engine.counters.bytesReceived += chunk.length;
     this.#receivedBytes += chunk.length;

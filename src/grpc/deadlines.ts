@@ -6,7 +6,7 @@
  * Slots are numbered from the clock's zero, and slot `n` is at the index `n & MASK` of the ring. One round of the ring takes
  * about 10 seconds, so a list can also hold calls that are due in a later round.
  */
-import type { TurnClock } from "./clock.ts";
+import type { IterationClock } from "./clock.ts";
 
 const SLOT_MS = 10;
 const SLOTS = 1024;
@@ -22,7 +22,7 @@ export interface DeadlineEntry {
 }
 
 export class DeadlineWheel {
-  readonly #clock: TurnClock;
+  readonly #clock: IterationClock;
   readonly #heads: (DeadlineEntry | null)[] = Array.from<null>({ length: SLOTS }).fill(null);
   #count = 0;
   /** The next slot to check. */
@@ -31,7 +31,7 @@ export class DeadlineWheel {
   /** The slot for which the timer is set. No entry is due before it. */
   #wakeSlot = Number.POSITIVE_INFINITY;
 
-  constructor(clock: TurnClock) {
+  constructor(clock: IterationClock) {
     this.#clock = clock;
   }
 
@@ -85,7 +85,7 @@ export class DeadlineWheel {
 
   #tick(): void {
     this.close();
-    // The clock caches the time for one turn of the event loop, and the timer has begun a new turn.
+    // The clock caches the time for one iteration of the event loop, and the timer has begun a new iteration.
     this.#clock.expire();
     const currentSlot = Math.floor(this.#clock.now() / SLOT_MS);
     // After a long stall, one round of the wheel checks every entry.

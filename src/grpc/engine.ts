@@ -1,11 +1,11 @@
 /**
  * The state that all connections of one `GrpcServer` share: a clock, the deadlines of calls, and counters. The engine also
- * batches their output. Connections collect it during a turn of the event loop, and the engine flushes them at the end of that
- * turn.
+ * batches their output. Connections collect it during an iteration of the event loop, and the engine flushes them at the end of
+ * that iteration.
  */
 import type { Caller } from "../base/fair-queue.ts";
 import { MemoryAccount } from "../base/memory-account.ts";
-import { TurnClock } from "./clock.ts";
+import { IterationClock } from "./clock.ts";
 import { DeadlineWheel } from "./deadlines.ts";
 import { Intake, type RequestLimits } from "./receive/intake.ts";
 import type {
@@ -45,7 +45,10 @@ export interface EngineOptions {
   readonly requestLimits?: RequestLimits;
   /** Limits the responses that clients have not read. Several servers may share it. If it is absent, the server has its own. */
   readonly unsent?: MemoryAccount;
-  /** Runs the next step of sending large replies, when it is the connection's turn. If absent, each gets a step in every turn. */
+  /**
+   * Runs the next step of sending large replies, when it is the connection's turn. If absent, each gets a step in every
+   * iteration.
+   */
   readonly onTurn?: (connection: Caller, step: () => void) => void;
   /**
    * Called with errors that handlers throw, and with errors of listeners. `where` is the path of the call, or the part that
@@ -58,9 +61,9 @@ export interface Flushable {
   flush(): void;
 }
 
-/** Called at the end of an event-loop turn, when no service is on the stack. */
-export interface TurnEndListener {
-  onTurnEnd(): void;
+/** Called at the end of an event-loop iteration, when no service is on the stack. */
+export interface IterationEndListener {
+  onIterationEnd(): void;
 }
 
 /** A connection with output that is not urgent. All connections share one timer for such output. */
@@ -70,14 +73,16 @@ export interface DelayedFlush {
 
 /** The delay of a `DelayedFlush`. */
 const FLUSH_DELAY_MS = 1_000;
-/** A flush can cause new output, which is flushed in another round. After this many rounds, the rest waits for the next turn. */
+/**
+ * A flush can cause new output, which is flushed in another round. After this many rounds, the rest waits for the next iteration.
+ */
 const FLUSH_ROUNDS_MAX = 4;
 
 export class Engine {
   readonly options: EngineOptions;
   readonly limits: Limits;
   readonly unsent: MemoryAccount;
-  readonly clock: TurnClock = new TurnClock();
+  readonly clock: IterationClock = new IterationClock();
   readonly deadlines: DeadlineWheel = new DeadlineWheel(this.clock);
   readonly counters: Counters = {
     bytesReceived: 0,
@@ -96,9 +101,9 @@ export class Engine {
   #dirty: Flushable[] = [];
   /** An empty array that takes the place of `#dirty` during a flush, so that a flush allocates none. */
   #spare: Flushable[] = [];
-  #turnEndListeners: TurnEndListener[] = [];
+  #iterationEndListeners: IterationEndListener[] = [];
   #delayedFlushes: DelayedFlush[] = [];
-  /** Flushes at the end of the turn, unless `flush` is called earlier. */
+  /** Flushes at the end of the iteration, unless `flush` is called earlier. */
   #immediate: NodeJS.Immediate | null = null;
   readonly #onImmediate = (): void => this.flush();
 
@@ -115,15 +120,15 @@ export class Engine {
     this.unsent = options.unsent ?? new MemoryAccount(options.limits.connectionQueueBytesMax / 2);
   }
 
-  /** Flushes the connection at the end of the turn. A connection calls this once a turn. */
+  /** Flushes the connection at the end of the iteration. A connection calls this once per iteration. */
   markDirty(connection: Flushable): void {
     this.#dirty.push(connection);
     this.#schedule();
   }
 
-  /** Calls `onTurnEnd` at the end of the turn, before the output is flushed. */
-  defer(listener: TurnEndListener): void {
-    this.#turnEndListeners.push(listener);
+  /** Calls `onIterationEnd` at the end of the iteration, before the output is flushed. */
+  defer(listener: IterationEndListener): void {
+    this.#iterationEndListeners.push(listener);
     this.#schedule();
   }
 
@@ -141,7 +146,7 @@ export class Engine {
     this.#immediate = null;
     this.pumpedBytes = 0;
     for (let round = 0; round < FLUSH_ROUNDS_MAX; round++) {
-      if (this.#turnEndListeners.length > 0) this.#callTurnEndListeners();
+      if (this.#iterationEndListeners.length > 0) this.#callIterationEndListeners();
       const dirty = this.#dirty;
       if (dirty.length === 0) break;
       this.#dirty = this.#spare;
@@ -149,16 +154,16 @@ export class Engine {
       dirty.length = 0;
       this.#spare = dirty;
     }
-    // The clock keeps one reading for a whole turn, so the next turn needs a new one.
+    // The clock keeps one reading for a whole iteration, so the next iteration needs a new one.
     this.clock.expire();
   }
 
-  #callTurnEndListeners(): void {
-    const listeners = this.#turnEndListeners;
-    this.#turnEndListeners = [];
+  #callIterationEndListeners(): void {
+    const listeners = this.#iterationEndListeners;
+    this.#iterationEndListeners = [];
     for (const listener of listeners) {
       try {
-        listener.onTurnEnd();
+        listener.onIterationEnd();
       } catch (error) {
         this.options.onError(error, "onClose");
       }

@@ -41,7 +41,7 @@ export const SMALL_WINDOW_BYTES = 4_096;
 export const ASSEMBLY_BYTES_MAX = 67_108_864;
 /** Once the socket's queue exceeds this size, nothing more is written to it, and streams wait in their own queues. */
 export const SOCKET_QUEUE_BYTES = 1_048_576;
-/** A `ClientStream` sends its output before the end of the event-loop turn once the output is larger than this. */
+/** A `ClientStream` sends its output before the end of the event-loop iteration once the output is larger than this. */
 export const EARLY_FLUSH_BYTES = 262_144;
 /** The memory of a unary call apart from the bytes of its request: while it runs, and while it waits to begin. */
 export const CALL_BYTES = 3_072;

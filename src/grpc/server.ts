@@ -50,8 +50,8 @@ const CLOSE_MS_MAX = 100;
 const CLOSED_TRAFFIC_MAX = 2_000;
 
 /**
- * libuv accepts one connection from each listener in a turn of the event loop. With a single listener, clients that connect for
- * each request would get only one request through per turn. Their writes could then never share a sync of the log.
+ * libuv accepts one connection from each listener in an iteration of the event loop. With a single listener, clients that connect
+ * for each request would get only one request through per iteration. Their writes could then never share a sync of the log.
  */
 const LISTENERS_PER_ADDRESS = 8;
 
@@ -120,7 +120,7 @@ export class GrpcServer {
     return { port };
   }
 
-  /** Sends all output now, instead of at the end of the event-loop turn. */
+  /** Sends all output now, instead of at the end of the event-loop iteration. */
   flush(): void {
     this.#engine.flush();
   }

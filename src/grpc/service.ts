@@ -94,7 +94,10 @@ export interface ServerCall {
    * another call counts too.
    */
   readonly readProgress?: number;
-  /** Calls back once, in a later turn, when `roomBytes` has reached `bytes`. Other calls may take that room first. */
+  /**
+   * Calls back once, in a later iteration of the event loop, when `roomBytes` has reached `bytes`. Other calls may take that room
+   * first.
+   */
   onRoom(bytes: number, callback: () => void): void;
   /** Ends the call with a status, after the queued messages. `text` is sent as grpc-message. */
   end(status: Status, text: string): void;

@@ -427,7 +427,7 @@ export class Stream {
     }
     this.#awaitsPart = false;
     // A quantum of 1 writes only one frame. That makes the connection flush, and the flush sends the rest within its
-    // limit for one turn of the event loop.
+    // limit for one iteration of the event loop.
     if (!this.pump(1)) this.host.onBlocked(this);
   }
 

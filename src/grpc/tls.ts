@@ -46,16 +46,16 @@ export const LEFT_HANDSHAKE =
   "it hung up at the TLS handshake, and may not trust the member's certificate";
 
 /**
- * A handshake takes a few milliseconds of the event loop, so a turn begins only one. It begins one more for each `LONG_QUEUE`
- * that wait, so that thousands of clients can reconnect before they time out.
+ * A handshake takes a few milliseconds of the event loop, so an iteration begins only one. It begins one more for each
+ * `LONG_QUEUE` that wait, so that thousands of clients can reconnect before they time out.
  */
-const HANDSHAKES_PER_TURN_MAX = 4;
+const HANDSHAKES_PER_ITERATION_MAX = 4;
 const LONG_QUEUE = 200;
 /** The handshake's timeout is counted in this many timer steps. A pause of the event loop, however long, counts as one step. */
 const DEADLINE_STEPS = 10;
 
 /**
- * Starts few handshakes in each event-loop turn, so that a thousand clients that reconnect do not delay the calls of others.
+ * Starts few handshakes in each event-loop iteration, so that a thousand clients that reconnect do not delay the calls of others.
  * Hosts take turns. Closes a connection whose handshake takes longer than `timeoutMs`.
  */
 export class HandshakeQueue {
@@ -67,7 +67,7 @@ export class HandshakeQueue {
   /** The sockets that have left the queue. */
   readonly #startedSockets: WeakSet<Socket> = new WeakSet();
   readonly #waiting = new FairQueue<Socket>();
-  #isNextTurnScheduled = false;
+  #isNextIterationScheduled = false;
   /**
    * Whether the queue can tell which handshake has ended. It needs Node's private field `_parent`, which leads from a TLS socket
    * to its TCP socket. Without that field, the queue closes no socket, and only the listener's own timeout ends a handshake.
@@ -97,7 +97,7 @@ export class HandshakeQueue {
       clearDeadline();
     });
     this.#waiting.push({ remoteAddress: addressOf(socket) }, socket);
-    if (!this.#isNextTurnScheduled) this.#startHandshakes();
+    if (!this.#isNextIterationScheduled) this.#startHandshakes();
   }
 
   heaviest(): Share | null {
@@ -126,7 +126,7 @@ export class HandshakeQueue {
   #startHandshakes(): void {
     const count = Math.min(
       1 + Math.floor(this.#waiting.size / LONG_QUEUE),
-      HANDSHAKES_PER_TURN_MAX,
+      HANDSHAKES_PER_ITERATION_MAX,
     );
     for (let left = count; left > 0;) {
       const socket = this.#waiting.shift();
@@ -136,10 +136,10 @@ export class HandshakeQueue {
       this.#listener.emit("connection", socket);
       left--;
     }
-    // Sockets that are added in this turn wait for the next one.
-    this.#isNextTurnScheduled = true;
+    // Sockets that are added in this iteration wait for the next one.
+    this.#isNextIterationScheduled = true;
     setImmediate(() => {
-      this.#isNextTurnScheduled = false;
+      this.#isNextIterationScheduled = false;
       if (this.#waiting.size > 0) this.#startHandshakes();
     });
   }

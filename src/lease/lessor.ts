@@ -36,7 +36,7 @@ const CHECKPOINTS_PER_BATCH = 1_000;
 /** Keeps expiries from filling the log ahead of other writes. */
 const REVOKES_IN_FLIGHT = 16;
 const REVOKE_RETRY_MS = 3_000;
-/** So many leases are promoted or listed in one turn, which takes about 20 ms at most. */
+/** So many leases are promoted or listed in one iteration of the event loop, which takes about 20 ms at most. */
 const LEASES_PER_SLICE = 20_000;
 
 export type GrantOutcome =
@@ -278,7 +278,7 @@ export class Lessor {
     return { kind: "revoked", keys };
   }
 
-  /** Like `revoke`, but leaves it to the caller to detach the lease's keys, which may take several turns. */
+  /** Like `revoke`, but leaves it to the caller to detach the lease's keys, which may take several iterations. */
   remove(id: bigint): void {
     const lease = this.#leases.get(id);
     if (lease === undefined) return;

@@ -90,6 +90,6 @@ export interface History {
    * be the previous record of such a change. No compaction may have reached `from` since the records were found.
    */
   readRecords(reads: readonly ValueRead[], from: number): Promise<void>;
-  /** Reads a record that was found in this turn of the event loop, or returns false if that might wait for the disk. */
+  /** Reads a record that was found in this iteration of the event loop, or returns false if that might wait for the disk. */
   readRecordNow(read: ValueRead): boolean;
 }

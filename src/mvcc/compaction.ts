@@ -1,7 +1,7 @@
 /**
  * Compaction removes old revisions. When the entry is applied, they become unreadable, at the same revision on every member. Then
  * each member removes their records in slices, at its own speed, and continues after a restart. A slice is a short piece of work
- * between two turns of the event loop.
+ * between two iterations of the event loop.
  *
  * A compaction also computes the hash that HashKV returns at its revision, because the records for that hash are gone afterward.
  * To avoid reading all records for it, a compaction remembers those that it keeps in groups, each with its hash
@@ -37,15 +37,15 @@ import { OPEN_END } from "./tree-node.ts";
 const SCHEDULED: Uint8Array = Buffer.from("scheduledCompactRev", "latin1");
 const FINISHED: Uint8Array = Buffer.from("finishedCompactRev", "latin1");
 /**
- * Keys of the index in one slice: about a millisecond of work. Slices are short, because a client's write needs several turns of
- * the event loop, and waits for a slice in each.
+ * Keys of the index in one slice: about a millisecond of work. Slices are short, because a client's write needs several
+ * iterations of the event loop, and waits for a slice in each.
  */
 const INDEX_SLOTS = 512;
 /** Records in one slice, also about a millisecond of work. */
 const SLICE_ROWS = 125;
 /** Groups whose known hash is reused in one slice, without reading their records. */
 const SLICE_GROUPS = 4_096;
-/** The most bytes of records in one slice. With a lower limit, clients could write more in one turn than a slice removes. */
+/** The most bytes of records in one slice. With a lower limit, clients could write more in one iteration than a slice removes. */
 const SLICE_BYTES = 2 * 1024 * 1024;
 /** From this many revisions on, a range is read straight from LevelDB's table files. Opening them has a fixed cost. */
 const TABLE_REVISIONS_MIN = 4_096;
@@ -349,8 +349,8 @@ export class Compactor {
   }
 
   /**
-   * Waits until no log entry is writing to the store. A large write takes several turns, so a slice could otherwise run in the
-   * middle of it, and `#allowCommit` would then let only a part of that entry be committed.
+   * Waits until no log entry is writing to the store. A large write takes several iterations, so a slice could otherwise run in
+   * the middle of it, and `#allowCommit` would then let only a part of that entry be committed.
    */
   async #waitForWrite(): Promise<void> {
     while (this.#core.writing && !this.#core.closed) await this.#core.scheduler.turn();

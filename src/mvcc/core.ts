@@ -72,7 +72,7 @@ export class Core {
    */
   headMain: number = FIRST_REVISION;
   headSub: number = SUB_MAX;
-  /** Whether a write is in progress. A long one takes several turns of the event loop. */
+  /** Whether a write is in progress. A long one takes several iterations of the event loop. */
   writing = false;
   closed = false;
 

@@ -7,7 +7,7 @@
 /** The initial length. V8 allocates arrays this short on its own heap, which is twenty times as fast. */
 const ROWS_START = 8;
 const GROWN_ROWS_MIN = 1_024;
-/** Rows visited in one turn of the event loop: about a millisecond of work. */
+/** Rows visited in one iteration of the event loop: about a millisecond of work. */
 const SLICE_ROWS = 32_768;
 /** Number of groups into which `byRevision` divides the revisions; a power of two. */
 const GROUPS = 4_096;

@@ -240,7 +240,7 @@ export class Reader {
     }
   }
 
-  /** Gives a sort by value the records of its new rows, about `SORTED_LOAD_BYTES` in each turn. */
+  /** Gives a sort by value the records of its new rows, about `SORTED_LOAD_BYTES` in each iteration of the event loop. */
   async #loadValues(selection: Selection, rows: RowFields, collector: RowCollector): Promise<void> {
     const { unloaded } = selection;
     const { values } = this.#core.backend;

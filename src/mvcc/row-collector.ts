@@ -34,8 +34,8 @@ const UNBOUNDED_ROWS_MAX = 64;
 const CACHE_ROWS_MAX = 128;
 /** Number of loads that run ahead while the rows of an earlier one are added. */
 const LOADS_AHEAD = 2;
-/** Bytes of records that are copied in one turn of the event loop. */
-const TURN_BYTES = 8 * PART_BYTES;
+/** Bytes of records that are copied in one iteration of the event loop. */
+const ITERATION_BYTES = 8 * PART_BYTES;
 
 export class RowCollector implements RowTarget {
   readonly #core: Core;
@@ -111,12 +111,12 @@ export class RowCollector implements RowTarget {
   async addAll(sorted: readonly SelectedRow[]): Promise<void> {
     const rows = this.#rows;
     rows.throwIfReleased();
-    let yieldAtBytes = rows.bytes + TURN_BYTES;
+    let yieldAtBytes = rows.bytes + ITERATION_BYTES;
     for (const row of sorted) {
-      const hasEnoughBytesForTurn = rows.bytes > yieldAtBytes;
-      const hasEnoughRowsForTurn = (rows.count + 1) % STEP_SLOTS === 0;
-      if (hasEnoughBytesForTurn || hasEnoughRowsForTurn) {
-        yieldAtBytes = rows.bytes + TURN_BYTES;
+      const hasEnoughBytesForIteration = rows.bytes > yieldAtBytes;
+      const hasEnoughRowsForIteration = (rows.count + 1) % STEP_SLOTS === 0;
+      if (hasEnoughBytesForIteration || hasEnoughRowsForIteration) {
+        yieldAtBytes = rows.bytes + ITERATION_BYTES;
         await this.turn();
       }
       this.add(row);
@@ -224,7 +224,7 @@ export class RowCollector implements RowTarget {
     const end = Math.min(from + LOAD_ROWS_MAX, count);
     const { storedRecords: stored } = this.#core;
     const loaded = stored.loadFields(mains.subarray(from, end), subs.subarray(from, end), TAG_KVS);
-    // The promise is awaited in a later turn, or never if another load fails.
+    // The promise is awaited in a later iteration, or never if another load fails.
     loaded.catch(() => {});
     return loaded;
   }
@@ -242,7 +242,7 @@ export class RowCollector implements RowTarget {
     for (let from = 0; from < places.length;) {
       const batch = places.slice(from, from + this.#unboundedRows);
       const largestBytes = await this.#loadAtOnce(missing, batch);
-      this.#unboundedRows = Math.min(UNBOUNDED_ROWS_MAX, Math.ceil(TURN_BYTES / largestBytes));
+      this.#unboundedRows = Math.min(UNBOUNDED_ROWS_MAX, Math.ceil(ITERATION_BYTES / largestBytes));
       from += batch.length;
     }
   }
@@ -257,7 +257,7 @@ export class RowCollector implements RowTarget {
     let copied = 0;
     let largestBytes = 0;
     for (const [at, record] of records.entries()) {
-      if (copied > TURN_BYTES) {
+      if (copied > ITERATION_BYTES) {
         copied = 0;
         await this.turn();
       }

@@ -4,7 +4,7 @@ import type { Caller } from "../base/fair-queue.ts";
 export interface Scheduler {
   /** Monotonic milliseconds, fractions allowed. */
   now(): number;
-  /** Resolves in a later turn of the event loop. Callers take turns, and work without a `caller` counts as upkeep. */
+  /** Resolves in a later iteration of the event loop. Callers take turns, and work without a `caller` counts as upkeep. */
   turn(caller?: Caller): Promise<void>;
   sleep(milliseconds: number): Promise<void>;
 }

@@ -50,7 +50,7 @@ import { TreeIndex } from "./tree-index.ts";
 import type { RecordSource, Version, VersionNumber } from "./version.ts";
 import { WriteTxn } from "./write-txn.ts";
 
-/** How many more keys may be visited before the event loop gets a turn. */
+/** How many more keys may be visited before yielding to the event loop. */
 export interface KeyBudget {
   keysLeft: number;
 }
@@ -336,8 +336,8 @@ export class Store implements History {
   }
 
   /**
-   * Selects the rows of a range at a pinned position, for `recordNow` in the same turn. Returns null if the interval has many
-   * keys, or if the rows are not whole records in an order that the index knows. Ignores `query.revision`.
+   * Selects the rows of a range at a pinned position, for `recordNow` in the same iteration of the event loop. Returns null if
+   * the interval has many keys, or if the rows are not whole records in an order that the index knows. Ignores `query.revision`.
    */
   selectFew(query: RangeQuery, position: Position): FewRows | null {
     return this.#reader.selectFew(query, position);

@@ -169,7 +169,7 @@ export class StoredRecords {
     }
   }
 
-  /** A damaged record rejects only the load that contains it, not the others of the turn. */
+  /** A damaged record rejects only the load that contains it, not the others of the same event-loop iteration. */
   #settle(
     recordKeys: readonly Uint8Array[],
     stored: readonly (Uint8Array | undefined)[],

@@ -1,5 +1,5 @@
 /**
- * The state that a Raft member holds in memory, on which the other files of this folder work. A turn consists of the inputs
+ * The state that a Raft member holds in memory, on which the other files of this folder work. A cycle consists of the inputs
  * between two calls of `Raft.ready()`, and a Ready is the work that such a call hands out.
  */
 import { assert } from "../base/assert.ts";
@@ -64,11 +64,11 @@ export interface FollowerRole {
    * were refused (`failover.ts`). Each message of the leader resets it to "connected".
    */
   contact: "connected" | "disconnected" | "dead";
-  /** Reads of this turn, not yet sent to the leader. */
+  /** Reads of this cycle, not yet sent to the leader. */
   newReads: number[];
   /** Reads sent to the leader and not yet answered, by request number. */
   readonly requestedReads: Map<number, RequestedReads>;
-  /** Proposals of this turn, not yet forwarded. */
+  /** Proposals of this cycle, not yet forwarded. */
   proposalsToForward: Proposal[];
 }
 
@@ -137,7 +137,7 @@ export interface LeaderRole {
   suspensionIndex: Index;
   /** Data bytes of this term's entries that are not yet handed out as committed. */
   uncommittedBytes: number;
-  /** Reads of this turn, and earlier ones that wait for this term's first commit. */
+  /** Reads of this cycle, and earlier ones that wait for this term's first commit. */
   newReads: PendingRead[];
   /** Batches that wait for a quorum, by ascending context. */
   readBatches: ReadBatch[];

@@ -94,14 +94,14 @@ export function onVote(core: Core, message: VoteMessage): void {
     core.vote = message.from;
     core.electionElapsed = 0;
   }
-  if (granted && pre && givesWay(core, message)) becomeFollower(core, core.term, NO_MEMBER);
+  if (granted && pre && defersTo(core, message)) becomeFollower(core, core.term, NO_MEMBER);
 }
 
 /**
  * Whether this member gives up its early campaign (see `campaignEarly`) for a candidate to which it has granted a pre-vote.
  * Otherwise both could win the pre-vote, and would then split the vote.
  */
-function givesWay({ id, log, role }: Core, { from, lastIndex, lastTerm }: VoteMessage): boolean {
+function defersTo({ id, log, role }: Core, { from, lastIndex, lastTerm }: VoteMessage): boolean {
   // A follower that considers its leader dead has not campaigned yet but is about to, so it lets the other member go first.
   if (role.kind === "follower") return role.contact === "dead";
   if (role.kind !== "preCandidate" || !role.isEarly) return false;

@@ -111,7 +111,7 @@ export function flushFollower(core: Core, role: FollowerRole): void {
   role.proposalsToForward = [];
 }
 
-/** Acknowledges all entries up to `index`. The acknowledgements of a turn are merged into one, with the highest index. */
+/** Acknowledges all entries up to `index`. The acknowledgements of a cycle are merged into one, with the highest index. */
 export function acknowledge(core: Core, to: MemberId, index: Index): void {
   const { sendAfterSync, id: from, term } = core;
   const lastQueued = sendAfterSync.at(-1);

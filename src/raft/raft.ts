@@ -2,8 +2,8 @@
  * The interface of the Raft core, which turns inputs into a `Ready`: the work that the caller must do. The core uses no clock,
  * disk, or network, and no randomness but the `Random` it was given.
  *
- * The caller works in turns. In each turn, it passes any number of inputs in the order in which they happened, takes one `Ready`,
- * and carries it out. Further inputs report what became durable and what was applied.
+ * The caller works in cycles. In each cycle, it passes any number of inputs in the order in which they happened, takes one
+ * `Ready`, and carries it out. Further inputs report what became durable and what was applied.
  */
 import { assert, unreachable } from "../base/assert.ts";
 import { onVoteReply, onVote, becomeFollower, campaign, suspend } from "./election.ts";
@@ -207,7 +207,7 @@ export class Raft {
   ready(): Ready {
     const core = this.#core;
     const { log, role } = core;
-    // Builds the messages that were put off until the end of the turn, so that several inputs can share one.
+    // Builds the messages that were put off until the end of the cycle, so that several inputs can share one.
     if (role.kind === "leader") flushLeader(core, role);
     else if (role.kind === "follower") flushFollower(core, role);
     this.#answerHeartbeat();

@@ -2,9 +2,9 @@
  * Linearizable reads (Ongaro's thesis, section 6.4). A read is confirmed at a commit index once a quorum has shown, after the
  * read arrived, that it knows no newer leader. A read that cannot be confirmed is reported as lost.
  *
- * Reads are handled once per turn, which is the time between two Readys:
+ * Reads are handled once per cycle, which is the time between two Readys:
  *
- * - A follower sends the leader one request for all its reads of the turn.
+ * - A follower sends the leader one request for all its reads of the cycle.
  * - The leader forms one batch of its own reads and the followers' requests. Each batch gets a new number, its context, which
  *   heartbeats carry. Once a quorum has echoed this context or a newer one, the batch and all older ones are confirmed.
  *
@@ -62,7 +62,7 @@ export function onReadIndexReply(core: Core, role: FollowerRole, message: ReadIn
   for (const request of requested.requests) core.reads.push({ request, index: message.index });
 }
 
-/** Sends the leader one request for all reads of the turn. */
+/** Sends the leader one request for all reads of the cycle. */
 export function requestReadIndex(core: Core, role: FollowerRole): void {
   if (role.newReads.length === 0) return;
   const request = core.nextReadRequest++;

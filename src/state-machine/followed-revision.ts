@@ -27,7 +27,7 @@ type KeyState = Pick<Version, "create" | "version">;
 
 /**
  * Returns why the events do not fit the local store; null if they do. Yields after each slice of events, so that the event loop
- * gets a turn.
+ * can run.
  *
  * The event of a put has the key's create revision and version, and both must follow from the stored ones. A lost event is
  * therefore noticed at the next event of the same key.
@@ -63,7 +63,7 @@ function whyEventDoesNotFit(type: number, kv: KeyValue, previous: KeyState | nul
   return `a key would have version ${version} since revision ${create}, and has ${kv.version} since ${kv.createRevision}`;
 }
 
-/** Writes the events to `txn`. Yields after each slice of events, so that the event loop gets a turn. */
+/** Writes the events to `txn`. Yields after each slice of events, so that the event loop can run. */
 export function* applyRevision(
   { events }: FollowedRevision,
   txn: WriteTxn,

@@ -1,5 +1,5 @@
 /**
- * A log entry that the state machine needs several turns of the event loop to apply, because it changes many keys or needs
+ * A log entry that the state machine needs several iterations of the event loop to apply, because it changes many keys or needs
  * records from the disk. A record holds the value and the lease of one version of a key.
  *
  * The entry's work is a generator with two phases. First it reads: it yields the versions whose records it needs, and continues

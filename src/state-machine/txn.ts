@@ -43,7 +43,7 @@ import { toRangeEnd } from "./range-end.ts";
 import type { Rules } from "./versions.ts";
 import type { DeleteRangeReply, OpReply, PutReply, TxnReply } from "./reply.ts";
 
-/** Keys to delete before the event loop gets a turn. `WriteTxn.deleteRange` itself stops after fewer. */
+/** Keys to delete before yielding to the event loop. `WriteTxn.deleteRange` itself stops after fewer. */
 const DELETED_KEYS_PER_SLICE = 4_000;
 
 /** Nested transactions can have tens of thousands of puts. */
@@ -54,14 +54,14 @@ const PREVIOUS_VERSIONS_MAX = 100;
 
 /** A compare of a range loads at most this many records into memory at a time. */
 const RECORDS_PER_LOAD = 32;
-/** The keys that the compares of a transaction visit before the event loop gets a turn. */
+/** The keys that the compares of a transaction visit before they yield to the event loop. */
 const COMPARED_KEYS_PER_SLICE = 4_000;
 /** Reading this much of a record costs as much as visiting a key. */
 const RECORD_BYTES_PER_KEY = 256;
 
 /**
  * Work that changes nothing. It yields the versions whose records must be read from the disk, and continues with them. It yields
- * an empty list to give the event loop a turn.
+ * an empty list to let the event loop run.
  */
 export type Loading<Result> = Generator<readonly Version[], Result, readonly Uint8Array[]>;
 
@@ -208,7 +208,7 @@ export class Executor {
     return isRewritten ? contentOf(request, this.#store.recordSync(current)) : kept;
   }
 
-  /** Deletes a range. Yields after each slice of keys, so that the event loop gets a turn. */
+  /** Deletes a range. Yields after each slice of keys, so that the event loop can run. */
   *deleteRange(
     txn: WriteTxn,
     request: DeleteRangeRequest,
@@ -420,7 +420,7 @@ export class Executor {
   }
 }
 
-/** Whether a compare or a put in any branch may have to wait for the disk, or for another turn. */
+/** Whether a compare or a put in any branch may have to wait for the disk, or for another iteration of the event loop. */
 export function mayWait({ compare, success, failure }: TxnRequest): boolean {
   return compare.some(needsScan) || success.some(opMayWait) || failure.some(opMayWait);
 }

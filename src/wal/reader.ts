@@ -106,7 +106,7 @@ export class SegmentReader {
 }
 
 const READ_WINDOW_BYTES = 128 * 1024;
-/** The window of `loadRange`. It is larger, because an asynchronous read takes several turns of the event loop. */
+/** The window of `loadRange`. It is larger, because an asynchronous read takes several iterations of the event loop. */
 const LOAD_WINDOW_BYTES = 1024 * 1024;
 /** `EntryMemory` drops a buffer that has grown beyond this size, instead of reusing it. */
 const REUSED_BYTES_MAX = 4 * 1024 * 1024;

@@ -13,7 +13,7 @@ import { openStore } from "../../src/backend/open-store.ts";
 import { MemoryBackend } from "../support/memory-backend.ts";
 
 const RECORDS = 400_000;
-const ENTRIES_A_TURN = 100;
+const ENTRIES_PER_ITERATION = 100;
 const BYTES = 256;
 
 /** Values that compress about as well as Kubernetes objects. */
@@ -36,7 +36,7 @@ async function writes(name: string, backend: Backend): Promise<BackendBuffer> {
   const cpu = process.cpuUsage();
   for (let index = 1; index <= RECORDS;) {
     const from = performance.now();
-    for (let entry = 0; entry < ENTRIES_A_TURN; entry++, index++) {
+    for (let entry = 0; entry < ENTRIES_PER_ITERATION; entry++, index++) {
       key.writeUInt32BE(index, 4);
       buffer.put(Bucket.keys, key, values[index % values.length] ?? key);
       buffer.seal(index, 1);

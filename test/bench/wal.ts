@@ -68,11 +68,11 @@ async function saturated(wal: Wal, millis: number): Promise<void> {
   const startedAt = performance.now();
   const { batches } = wal.counters;
   let underWay = 0;
-  let turns = true;
+  let isWriting = true;
   const { promise, resolve } = Promise.withResolvers<void>();
-  const turn = (): void => {
-    if (performance.now() - startedAt > millis) turns = false;
-    const count = turns ? Math.min(100, 1000 - underWay) : 0;
+  const iteration = (): void => {
+    if (performance.now() - startedAt > millis) isWriting = false;
+    const count = isWriting ? Math.min(100, 1000 - underWay) : 0;
     if (count > 0) {
       const entries = Array.from({ length: count }, () => entry(300));
       const since = performance.now();
@@ -82,10 +82,10 @@ async function saturated(wal: Wal, millis: number): Promise<void> {
         underWay -= count;
       });
     }
-    if (turns || underWay > 0) setImmediate(turn);
+    if (isWriting || underWay > 0) setImmediate(iteration);
     else resolve();
   };
-  turn();
+  iteration();
   const first = next;
   await promise;
   const seconds = (performance.now() - startedAt) / 1000;

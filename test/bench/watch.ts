@@ -1,7 +1,7 @@
 /**
  * Events for 100 streams with 100 watchers each on one key, as in etcd's `benchmark watch`: `node test/bench/watch.ts`. Prints
  * the events delivered each second on one core, first without and then with encoding the responses. The watchers do not rest
- * between two deliveries, so that each turn has its responses.
+ * between two deliveries, so that each iteration has its responses.
  */
 import { encodeWatchEventsRaw, HeaderIds } from "../../src/api/fast-encoders.ts";
 import { BackendBuffer } from "../../src/backend/buffer.ts";
@@ -114,8 +114,8 @@ async function fanOut(
 }
 
 await fanOut("warm-up", 1, { encode: false, prevKv: false });
-await fanOut("store alone, 1 write a turn", 1, { encode: false, prevKv: false });
-await fanOut("store alone, 10 writes a turn", 10, { encode: false, prevKv: false });
-await fanOut("encoded, 1 write a turn", 1, { encode: true, prevKv: false });
-await fanOut("encoded, 10 writes a turn", 10, { encode: true, prevKv: false });
-await fanOut("encoded, previous values, 1 write a turn", 1, { encode: true, prevKv: true });
+await fanOut("store alone, 1 write per iteration", 1, { encode: false, prevKv: false });
+await fanOut("store alone, 10 writes per iteration", 10, { encode: false, prevKv: false });
+await fanOut("encoded, 1 write per iteration", 1, { encode: true, prevKv: false });
+await fanOut("encoded, 10 writes per iteration", 10, { encode: true, prevKv: false });
+await fanOut("encoded, previous values, 1 write per iteration", 1, { encode: true, prevKv: true });

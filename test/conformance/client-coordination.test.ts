@@ -1,7 +1,7 @@
 /** Locks, guarded writes, updates, mirrors, and registrations with one member of each product. */
 import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import {
   Client,
   ClientError,
@@ -237,7 +237,7 @@ function guardTests(): void {
       await admin.kv.delete(lock.key);
       assert.equal(lock.lost.aborted, false);
       const writing = write(lock.kv);
-      await nextTurn();
+      await nextIteration();
       release();
       await assert.rejects(writing, { code: "aborted", outcomeUnknown: false });
       assert.deepEqual([await textOf("k"), lock.lost.aborted], ["old", true]);
@@ -254,7 +254,7 @@ function guardTests(): void {
     await admin.kv.delete(to.key);
     const deep = client.kv.txn().if(compare.missing("k")).else(put("lost")).asOp();
     const writing = from.kv.txn().do(deep).commit();
-    await nextTurn();
+    await nextIteration();
     release();
     await assert.rejects(writing, { code: "aborted" });
     await assert.rejects(admin.kv.txn().do(put("lost")).commit(), { code: "aborted" });

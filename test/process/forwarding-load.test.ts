@@ -115,7 +115,7 @@ it("unread watches beyond the response budget leave the peer, and continue once 
   });
 });
 
-it("a stand-in queues only a limited amount for all forwarded watches together", async () => {
+it("a forwarding peer queues only a limited amount for all forwarded watches together", async () => {
   const STREAMS = 100;
   await Sickness.use(CALM_THREE, async (sickness, cluster) => {
     const [leader, sick, other] = await roles(cluster);
@@ -124,14 +124,14 @@ it("a stand-in queues only a limited amount for all forwarded watches together",
       const watches = await Promise.all(
         Array.from({ length: STREAMS }, () => watchAt(client, { key: KEY })),
       );
-      const standIn = (await streamsAt(leader)) > 0 ? leader : other;
+      const forwardingPeer = (await streamsAt(leader)) > 0 ? leader : other;
       const cut = sickness.begin(sick, { kind: "cut" });
       await putAt(leader, "k", LARGE);
       await until("each watcher has the event, or waits for room", 60_000, async () => {
-        const slow = (await scrape(standIn.clientUrl)).get(SLOW_WATCHERS);
-        return valueOf(slow) + (await sentEventsOf(standIn)) >= STREAMS;
+        const slow = (await scrape(forwardingPeer.clientUrl)).get(SLOW_WATCHERS);
+        return valueOf(slow) + (await sentEventsOf(forwardingPeer)) >= STREAMS;
       });
-      const sent = await sentEventsOf(standIn);
+      const sent = await sentEventsOf(forwardingPeer);
       assert.ok(sent <= 50, `${sent} events of 1 MB are queued in a connection that may hold 32`);
       cut.end();
       for (const { next } of watches) assert.deepEqual((await next()).events[0].kv.value, LARGE);
@@ -139,7 +139,7 @@ it("a stand-in queues only a limited amount for all forwarded watches together",
   });
 });
 
-it("unread watches that fill the lane to the stand-in do not hold up another watch", async () => {
+it("unread watches that fill the lane to the forwarding peer do not hold up another watch", async () => {
   await besideStall([], async (client, [leader], sick) => {
     using careless = new Connection(sick);
     const create = { kind: "createRequest", value: watchCreateRequest({ key: KEY }) } as const;
@@ -158,7 +158,7 @@ it("unread watches that fill the lane to the stand-in do not hold up another wat
   });
 });
 
-it("a stream with a large revision comes back from the stand-in, and loses no watcher", async () => {
+it("a stream with a large revision comes back from the forwarding peer, and loses no watcher", async () => {
   await besideStall([], async (client, [leader, other], _sick, bout) => {
     const range = { key: Buffer.from("a/"), rangeEnd: Buffer.from("a0") };
     for (let at = 0; at < 12; at++) await putAt(leader, `a/${at}`, LARGE);

@@ -272,7 +272,7 @@ it("a member that has TLS for its clients sends no password over a plain link to
 });
 
 for (const scheme of ["simple", "jwt"])
-  it(`a ${scheme} token works at the stand-in without crossing the link to it`, async () => {
+  it(`a ${scheme} token works at the forwarding peer without crossing the link to it`, async () => {
     using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-forwarding-"));
     const key = join(folder.path, "key");
     writeFileSync(key, randomBytes(32).toString("hex"));

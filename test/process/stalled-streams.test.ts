@@ -58,7 +58,7 @@ it("streams with a fresh token move, and logins and streamed ranges fail, once t
   });
 });
 
-it("a watch whose position the stand-in has compacted waits for its own member", async () => {
+it("a watch whose position the forwarding peer has compacted waits for its own member", async () => {
   await Sickness.use(CALM_THREE, async (sickness, cluster) => {
     const [leader, sick] = await roles(cluster);
     await withClient(sick, async (client) => {
@@ -85,7 +85,7 @@ it("a watch whose position the stand-in has compacted waits for its own member",
   });
 });
 
-it("a watch and a waiting lock outlast the crash of the stand-in", async () => {
+it("a watch and a waiting lock outlast the crash of the forwarding peer", async () => {
   await Sickness.use(CALM_THREE, async (sickness, cluster) => {
     const [leader, sick, other] = await roles(cluster);
     const lock = async ({ clientUrl }, method, request) => {
@@ -106,10 +106,10 @@ it("a watch and a waiting lock outlast the crash of the stand-in", async () => {
       const { next } = await watchAt(client, KEY);
       await putAt(leader, "k");
       const { header } = await next();
-      const [standIn, survivor] =
+      const [forwardingPeer, survivor] =
         header.memberId === (await idOf(leader)) ? [leader, other] : [other, leader];
 
-      await standIn.stop("SIGKILL");
+      await forwardingPeer.stop("SIGKILL");
       bout.end();
       await awaitState(sick, "serving");
       await putAt(survivor, "k");

@@ -1,4 +1,4 @@
-/** Responses that are encoded in the same turn of the event loop do not overwrite each other. */
+/** Responses that are encoded in the same iteration of the event loop do not overwrite each other. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { putRequest, rangeRequest, requestOp, txnRequest } from "../../src/api/gen/kv.ts";

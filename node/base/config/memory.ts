@@ -68,7 +68,7 @@ export function readMemoryBudgets(flags: MemberFlags, limitBytes: number | null)
   };
 }
 
-/** Opens an account for each row of `ACCOUNTS`. A client that holds up others gives way after `patienceMs`. */
+/** Opens an account for each row of `ACCOUNTS`. A client that holds up others is evicted after `patienceMs`. */
 export function openAccounts(sizes: BudgetSizes, patienceMs: number): Accounts {
   const accounts = Object.entries(ACCOUNTS).map(([name, { bytesOf, slowedAtShare = Infinity }]) => {
     const bytes = bytesOf(sizes);

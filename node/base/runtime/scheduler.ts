@@ -1,7 +1,7 @@
 /**
- * Lets long work run in steps on the event loop. All such work shares one slice of `SLICE_MS` in each turn of the loop, and
- * clients take turns within it. So a turn does not grow with the number of long reads. Raft, lease renewals, and gets of one key
- * never wait here.
+ * Lets long work run in steps on the event loop. All such work shares one slice of `SLICE_MS` in each iteration of the loop, and
+ * clients take turns within it. So an iteration does not grow with the number of long reads. Raft, lease renewals, and gets of
+ * one key never wait here.
  */
 import { type Caller, FairQueue, type Share, UPKEEP } from "../../../src/base/fair-queue.ts";
 import { Timer } from "../../../src/base/timer.ts";

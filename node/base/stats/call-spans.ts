@@ -58,8 +58,8 @@ export interface CallSpansOptions {
 interface SampledCall {
   readonly parent: Context;
   /**
-   * The monotonic time at the start. The gRPC server's own times cannot be used, because they stand still within a turn of the
-   * event loop, so a short call would seem to take no time.
+   * The monotonic time at the start. The gRPC server's own times cannot be used, because they stand still within an iteration of
+   * the event loop, so a short call would seem to take no time.
    */
   readonly startMs: number;
 }

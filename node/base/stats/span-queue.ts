@@ -21,7 +21,7 @@ import type { TracingConfig } from "../config/tracing.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
 
 const WAITING_SPANS_MAX = 2_048;
-/** A batch is encoded in one turn of the event loop. One batch is under way at a time. */
+/** A batch is encoded in one iteration of the event loop. One batch is under way at a time. */
 const BATCH_SPANS = 256;
 const BATCH_DELAY_MS = 1_000;
 const EXPORT_MS_MAX = 10_000;
@@ -98,7 +98,7 @@ export class SpanQueue {
 
   #export(spans: ReadableSpan[], done: (result: ExportResult) => void): void {
     this.#waitingSpans -= spans.length;
-    // Export in a later turn, because the span that fills a batch belongs to a call whose reply is not written yet.
+    // Export in a later iteration, because the span that fills a batch belongs to a call whose reply is not written yet.
     setImmediate(() => {
       this.#exporter.export(spans, (result) => {
         if (result.error !== undefined) this.#onDropped(spans.length, result.error.message);

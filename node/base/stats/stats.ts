@@ -13,7 +13,7 @@ import { WatchStats } from "./watch-stats.ts";
 
 /** In seconds, as in etcd's metrics of the disk. */
 const DISK_SECONDS = exponentialBounds(0.001, 2, 14);
-/** In seconds, for events that happen once per batch, or per turn of the Raft loop. */
+/** In seconds, for events that happen once per batch, or per cycle of the Raft loop. */
 const BATCH_SECONDS = exponentialBounds(0.0001, 2, 16);
 const BATCH_BYTES = exponentialBounds(4096, 2, 12);
 const BATCH_PROPOSALS = exponentialBounds(1, 2, 14);
@@ -33,12 +33,12 @@ export class MemberStats {
   defragmenting = 0;
   /** How late the heartbeat timer fired. */
   readonly loopDelay: Histogram = new Histogram(DISK_SECONDS);
-  /** The time from submitting the proposals of one turn of the Raft loop to Raft until they are committed here. */
+  /** The time from submitting the proposals of one cycle of the Raft loop to Raft until they are committed here. */
   readonly commits: Histogram = new Histogram(BATCH_SECONDS);
   /** The time from requesting a read index until a quorum has confirmed it. */
   readonly readIndexes: Histogram = new Histogram(BATCH_SECONDS);
   /** Proposals submitted to Raft together. */
-  readonly proposalsPerTurn: Histogram = new Histogram(BATCH_PROPOSALS);
+  readonly proposalsPerCycle: Histogram = new Histogram(BATCH_PROPOSALS);
   /** Reads of the whole database, for Maintenance.Snapshot or for a peer. */
   readonly snapshots: Histogram = new Histogram(exponentialBounds(0.01, 2, 17));
   /** Hashes of the whole database, and hashes up to a revision. */

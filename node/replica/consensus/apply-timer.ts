@@ -22,7 +22,7 @@ export class ApplyTimer {
     this.#timeline = timeline;
   }
 
-  /** Not called between the parts of an entry, so the time of such an entry includes the turns in between. */
+  /** Not called between the parts of an entry, so the time of such an entry includes the cycles in between. */
   start(now: number): void {
     this.#startMs = now;
   }

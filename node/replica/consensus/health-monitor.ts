@@ -180,7 +180,7 @@ export class HealthMonitor {
   }
 
   /** Returns the round-trip time of a call that goes to the peer, and from there to the peer's leader. */
-  detourMs(peer: MemberId): number {
+  roundTripViaMs(peer: MemberId): number {
     const received = this.#receivedReports.get(peer);
     return received === undefined
       ? ENDLESS_MS

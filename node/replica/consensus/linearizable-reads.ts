@@ -1,5 +1,5 @@
 /**
- * Batches linearizable reads for `raft-loop.ts`. All reads that arrive in one turn of that loop share a read index, which is the
+ * Batches linearizable reads for `raft-loop.ts`. All reads that arrive in one cycle of that loop share a read index, which is the
  * commit index that the member must apply before it serves them (Ongaro's thesis, section 6.4).
  *
  * A batch moves from `#collecting` to `#awaitingIndex` when its read index is requested, and to `#confirmed` when the index

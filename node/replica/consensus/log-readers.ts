@@ -29,8 +29,8 @@ export interface LogStream {
   readonly heardAtMs: number;
   /** Called when a new stream has replaced this one, because there are too many streams. */
   onEvicted(): void;
-  /** Called after each turn of the Raft loop. */
-  onTurn(): void;
+  /** Called after each cycle of the Raft loop. */
+  onCycle(): void;
   /** Called when the member has recorded a mark. */
   onMark(): void;
   /**
@@ -91,8 +91,8 @@ export class LogReaders {
     this.#streams.delete(stream);
   }
 
-  onTurn(): void {
-    for (const stream of this.#streams) stream.onTurn();
+  onCycle(): void {
+    for (const stream of this.#streams) stream.onCycle();
   }
 
   onMark(): void {

@@ -1,5 +1,5 @@
 /**
- * Declares what the Raft loop (`raft-loop.ts`) needs from the rest of the member. The loop runs in turns. Each turn passes what
+ * Declares what the Raft loop (`raft-loop.ts`) needs from the rest of the member. The loop runs in cycles. Each cycle passes what
  * has arrived to Raft, and then persists, sends, and applies what Raft returns.
  */
 import type { Clock, Logger } from "../../../src/base/ports.ts";
@@ -43,8 +43,8 @@ export interface LoopEvents {
   onContradiction(peer: MemberId, contradiction: Contradiction): void;
   /** A received snapshot replaces the store. From now on `machine` returns the new state machine. */
   installSnapshot(position: SnapshotPosition): void;
-  /** Called at the end of each turn of the loop, so that what the turn has queued can be written to the sockets. */
-  endOfTurn(appliedIndex: Index): void;
+  /** Called at the end of each cycle of the loop, so that what the cycle has queued can be written to the sockets. */
+  endOfCycle(appliedIndex: Index): void;
 }
 
 export interface LoopOptions {
@@ -55,8 +55,8 @@ export interface LoopOptions {
   readonly events: LoopEvents;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Schedules a turn. It runs after all ready sockets have been read or, with `atOnce`, right after the current callback. */
-  readonly soon: (turn: () => void, atOnce: boolean) => void;
+  /** Schedules a cycle. It runs after all ready sockets have been read or, with `atOnce`, right after the current callback. */
+  readonly soon: (cycle: () => void, atOnce: boolean) => void;
   /** Ends the process. */
   readonly onFatal: (error: unknown) => void;
   /** The index of the last applied entry when the loop starts. */

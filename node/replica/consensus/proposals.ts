@@ -58,7 +58,7 @@ export interface Proposal {
   readonly isAbandoned?: boolean;
   /** True if it does no harm to apply the command twice, so that its client can repeat it after an unknown outcome. */
   readonly isRepeatable?: boolean;
-  /** Called in the turn of the Raft loop that applied the entry. */
+  /** Called in the cycle of the Raft loop that applied the entry. */
   onReply(reply: Reply): void;
   onFailure(failure: ProposalFailure): void;
 }
@@ -145,7 +145,7 @@ export class Proposals {
     return this.#waiting.size;
   }
 
-  /** Whether a client's held proposal can be submitted now. The Raft loop then schedules a turn. */
+  /** Whether a client's held proposal can be submitted now. The Raft loop then schedules a cycle. */
   isDue(admitted: Admitted): boolean {
     if (admitted === "noClients" || this.#wasRejected) return false;
     const [again] = this.#heldAgain;
@@ -329,7 +329,7 @@ export class Proposals {
     return this.#waiting.has(sequence);
   }
 
-  /** Passes the reply to the proposal whose entry was applied at `index`, in the turn that began at `now`. */
+  /** Passes the reply to the proposal whose entry was applied at `index`, in the cycle that began at `now`. */
   settle(sequence: number, reply: Reply, index: number, now: number): void {
     const waiting = this.#waiting.get(sequence);
     if (waiting === undefined) return;

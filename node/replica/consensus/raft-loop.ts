@@ -1,13 +1,13 @@
 /**
- * The Raft loop, which runs in turns. Each turn passes received messages and requests to Raft, and then persists, sends, and
+ * The Raft loop, which runs in cycles. Each cycle passes received messages and requests to Raft, and then persists, sends, and
  * applies what Raft returns.
  *
- * A turn takes everything that arrived since the last one, so that many requests share one disk write, one message to each peer,
- * and one write to each client socket. A turn never waits: slow work schedules another turn when it is done. An entry that takes
- * long to apply is applied in parts, over several turns.
+ * A cycle takes everything that arrived since the last one, so that many requests share one disk write, one message to each peer,
+ * and one write to each client socket. A cycle never waits: slow work schedules another cycle when it is done. An entry that
+ * takes long to apply is applied in parts, over several cycles.
  *
- * A turn normally waits until all ready sockets are read, so that its batch is large. That wait only delays a lone proposal,
- * which is one with no other proposals in flight. So the turns for a lone proposal run at once: see `#scheduleWrite`.
+ * A cycle normally waits until all ready sockets are read, so that its batch is large. That wait only delays a lone proposal,
+ * which is one with no other proposals in flight. So the cycles for a lone proposal run at once: see `#scheduleWrite`.
  */
 import { assert } from "../../../src/base/assert.ts";
 import type { Message } from "../../../src/raft/message.ts";
@@ -31,23 +31,23 @@ import { LinearizableReads, type ReadWaiter } from "./linearizable-reads.ts";
 import { RenewalBlockers } from "./renewal-blockers.ts";
 import { Timeline } from "../../base/stats/log-timeline.ts";
 
-/** A turn stops applying entries after this much time. It checks after each entry, because even a small one may take long. */
-const TURN_APPLY_MS = 8;
+/** A cycle stops applying entries after this much time. It checks after each entry, because even a small one may take long. */
+const CYCLE_APPLY_MS = 8;
 /** The same while the member lags (`APPLY_LAG_MS`), because all its writes and linearizable reads then wait for applying. */
-const LAGGING_TURN_APPLY_MS = 24;
+const LAGGING_CYCLE_APPLY_MS = 24;
 /** With more committed entries waiting to be applied, clients' proposals wait. */
 const APPLY_BACKLOG_MAX = 5_000;
 /** Light clients may write until the store's buffer has this multiple of its limit, so that they do not wait for an import. */
 const LIGHT_STORE_FILL = 1.5;
 /**
- * A turn also ends after it has applied this many bytes of entries. Clients then get their replies, and prepare their next large
- * writes while the remaining entries are applied. Flushing the replies within the turn would not work, because a TLS socket takes
- * only one write in each iteration of the event loop.
+ * A cycle also ends after it has applied this many bytes of entries. Clients then get their replies, and prepare their next large
+ * writes while the remaining entries are applied. Flushing the replies within the cycle would not work, because a TLS socket
+ * takes only one write in each iteration of the event loop.
  */
-const TURN_APPLY_BYTES = 65_536;
+const CYCLE_APPLY_BYTES = 65_536;
 /**
- * `TURN_APPLY_BYTES` does not end a turn while the entries being applied were committed more than this long ago. A follower with
- * long turns would otherwise never catch up.
+ * `CYCLE_APPLY_BYTES` does not end a cycle while the entries being applied were committed more than this long ago. A follower
+ * with long cycles would otherwise never catch up.
  */
 const APPLY_LAG_MS = 100;
 /**
@@ -70,17 +70,17 @@ export class RaftLoop {
   readonly timeline: Timeline = new Timeline();
   /** Called when the known leader changes, or is lost. */
   readonly leaderWatchers: Set<() => void> = new Set();
-  turns = 0;
-  /** Counts how often an entry was applied only in part, and had to be continued in a later turn. */
+  cycles = 0;
+  /** Counts how often an entry was applied only in part, and had to be continued in a later cycle. */
   partialApplyCount = 0;
   /** The latest term whose election was started by a leadership transfer, as far as this member knows; 0 if there was none. */
   transferTerm = 0;
   /** Counts the received messages that only a leader sends: appends and heartbeats. */
   leaderMessages = 0;
 
-  #turnBeganMs = 0;
-  #turnDue = false;
-  #inTurn = false;
+  #cycleBeganMs = 0;
+  #cycleDue = false;
+  #inCycle = false;
   #tickDue = false;
   #stopped = false;
 
@@ -162,7 +162,7 @@ export class RaftLoop {
 
   /** Passes the reply to the proposal whose entry is being applied. */
   settle(sequence: number, reply: Reply): void {
-    this.proposals.settle(sequence, reply, this.#applied + 1, this.#turnBeganMs);
+    this.proposals.settle(sequence, reply, this.#applied + 1, this.#cycleBeganMs);
   }
 
   /** The store has written data, so held proposals may continue. */
@@ -171,16 +171,16 @@ export class RaftLoop {
     this.#maybeScheduleHeld();
   }
 
-  /** Schedules a turn if a client's proposal that was held back, for lack of a leader or of room, can be submitted now. */
+  /** Schedules a cycle if a client's proposal that was held back, for lack of a leader or of room, can be submitted now. */
   #maybeScheduleHeld(): void {
     if (this.#softState.leader === NO_MEMBER) return;
     if (this.proposals.isDue(this.#admitted())) this.schedule();
   }
 
   /**
-   * Called at each clock tick. A turn passes at most one tick to Raft. A late tick waits until the received messages are read, so
-   * that a blocked event loop does not look like missed heartbeats. A tick that is on time runs its turn at once, which saves an
-   * iteration of the event loop.
+   * Called at each clock tick. A cycle passes at most one tick to Raft. A late tick waits until the received messages are read,
+   * so that a blocked event loop does not look like missed heartbeats. A tick that is on time runs its cycle at once, which saves
+   * an iteration of the event loop.
    */
   tick(isOnTime: boolean = false): void {
     this.#tickDue = true;
@@ -218,12 +218,12 @@ export class RaftLoop {
     else this.#scheduleWrite();
   }
 
-  /** Schedules the turn for the next step of a proposal: at once if it seems lone, and otherwise after the sockets are read. */
+  /** Schedules the cycle for the next step of a proposal: at once if it seems lone, and otherwise after the sockets are read. */
   #scheduleWrite(): void {
     const wasLastEntryAlone = this.#loneIndex > 0;
     const areEarlierEntriesApplied = this.#loneIndex - this.#applied <= 1;
     const seemsLone = wasLastEntryAlone && areEarlierEntriesApplied && this.proposals.count <= 1;
-    this.schedule(seemsLone && !this.#inTurn);
+    this.schedule(seemsLone && !this.#inCycle);
   }
 
   /** Calls the waiter once everything that is committed now has been applied. */
@@ -252,8 +252,8 @@ export class RaftLoop {
 
   /**
    * Tells Raft whether a member is suspended. A suspended member has lost votes or entries from its disk, so it counts toward a
-   * quorum only if all voters agree. The resulting messages are sent with the next turn. No turn is scheduled here, because this
-   * member may not have started yet.
+   * quorum only if all voters agree. The resulting messages are sent with the next cycle. No cycle is scheduled here, because
+   * this member may not have started yet.
    */
   setSuspended(member: MemberId, isSuspended: boolean): void {
     this.#raft.step({ kind: "suspension", member, isSuspended });
@@ -276,11 +276,11 @@ export class RaftLoop {
     this.schedule();
   }
 
-  /** Schedules a turn. It runs after all ready sockets are read or, with `atOnce`, right after the current callback. */
+  /** Schedules a cycle. It runs after all ready sockets are read or, with `atOnce`, right after the current callback. */
   schedule(atOnce: boolean = false): void {
-    if (this.#turnDue || this.#stopped) return;
-    this.#turnDue = true;
-    this.#options.soon(this.#turn, atOnce);
+    if (this.#cycleDue || this.#stopped) return;
+    this.#cycleDue = true;
+    this.#options.soon(this.#cycle, atOnce);
   }
 
   /** Ends the loop. Everything that waits fails with "server stopped". */
@@ -290,13 +290,13 @@ export class RaftLoop {
     this.reads.stop();
   }
 
-  readonly #turn = (): void => {
+  readonly #cycle = (): void => {
     if (this.#stopped) return;
-    this.#turnDue = false;
-    this.#inTurn = true;
-    this.turns++;
+    this.#cycleDue = false;
+    this.#inCycle = true;
+    this.cycles++;
     const now = this.#options.clock.now();
-    this.#turnBeganMs = now;
+    this.#cycleBeganMs = now;
     if (this.#tickDue) {
       this.#tickDue = false;
       this.#raft.step({ kind: "tick" });
@@ -306,9 +306,9 @@ export class RaftLoop {
     this.#submit(now);
     this.#drive(now);
     this.#maybeSaveCommit(now);
-    this.#inTurn = false;
+    this.#inCycle = false;
     this.#maybeScheduleHeld();
-    this.#options.events.endOfTurn(this.#applied);
+    this.#options.events.endOfCycle(this.#applied);
   };
 
   /** Submits all waiting proposals in one step, and all waiting reads as one read request. */
@@ -316,7 +316,7 @@ export class RaftLoop {
     if (this.#softState.leader === NO_MEMBER) return; // held until there is a leader
     const entries = this.proposals.takeUnsent(now, this.#admitted(), this.#raft.term);
     if (entries.length > 0) {
-      this.#options.stats.proposalsPerTurn.observe(entries.length);
+      this.#options.stats.proposalsPerCycle.observe(entries.length);
       const outcome = this.#raft.step({ kind: "propose", entries });
       if (outcome !== "done") this.proposals.requeue(entries, outcome);
     }
@@ -333,10 +333,11 @@ export class RaftLoop {
     return storeFill() >= 1 ? "lightClients" : "allClients";
   }
 
-  /** Handles Raft's output and applies committed entries, until nothing is left to do or this turn has applied enough. */
+  /** Handles Raft's output and applies committed entries, until nothing is left to do or this cycle has applied enough. */
   #drive(now: number): void {
     const deadlineMs =
-      now + (this.applyBacklog > 0 && this.#isLagging(now) ? LAGGING_TURN_APPLY_MS : TURN_APPLY_MS);
+      now +
+      (this.applyBacklog > 0 && this.#isLagging(now) ? LAGGING_CYCLE_APPLY_MS : CYCLE_APPLY_MS);
     for (;;) {
       while (this.#raft.hasReady()) this.#handle(this.#raft.ready(), now);
       const appliedBefore = this.#applied;
@@ -408,7 +409,7 @@ export class RaftLoop {
       }
       if (hardState !== null) this.#durableCommit = hardState.commit;
       if (sendAfterSync.length > 0) this.#options.events.send(sendAfterSync);
-      this.#turnAfterDurable();
+      this.#cycleAfterDurable();
     });
   }
 
@@ -443,16 +444,16 @@ export class RaftLoop {
     this.#options.log.afterAppends(() => {
       if (this.#stopped) return;
       this.#options.events.send(messages);
-      if (!this.#inTurn) this.#turnAfterDurable();
+      if (!this.#inCycle) this.#cycleAfterDurable();
     });
   }
 
-  /** Runs the next turn before the sockets are read, so that entries that the disk write has committed get prompt replies. */
-  #turnAfterDurable(): void {
-    // Between turns, a scheduled turn does the work. A write that completes within a turn always gets a turn right after it.
-    if (this.#turnDue && !this.#inTurn) return;
-    this.#turnDue = true;
-    queueMicrotask(this.#turn);
+  /** Runs the next cycle before the sockets are read, so that entries that the disk write has committed get prompt replies. */
+  #cycleAfterDurable(): void {
+    // Between cycles, a scheduled cycle does the work. A write that completes within a cycle always gets a cycle right after it.
+    if (this.#cycleDue && !this.#inCycle) return;
+    this.#cycleDue = true;
+    queueMicrotask(this.#cycle);
   }
 
   /**
@@ -472,7 +473,7 @@ export class RaftLoop {
       if (this.#stopped) return;
       this.#durableCommit = position.index;
       this.#raft.step({ kind: "persisted", index: position.index, term: position.term });
-      this.#turnAfterDurable();
+      this.#cycleAfterDurable();
     });
     this.#reportApplied();
     this.proposals.failSent("leaderChanged");
@@ -500,28 +501,28 @@ export class RaftLoop {
   }
 
   /**
-   * Applies committed entries, and returns true if the next turn has more to apply. It stops at an entry that is applied only in
-   * part, at `deadlineMs`, or after `TURN_APPLY_BYTES`. The last limit does not stop a member that lags, so that it catches up.
+   * Applies committed entries, and returns true if the next cycle has more to apply. It stops at an entry that is applied only in
+   * part, at `deadlineMs`, or after `CYCLE_APPLY_BYTES`. The last limit does not stop a member that lags, so that it catches up.
    */
   #applyUntil(deadlineMs: number): boolean {
     if (this.#nextToApply === this.#committed.length || this.#pendingLoad !== null) return false;
     const machine = this.#options.machine();
-    let turnBytes = 0;
+    let cycleBytes = 0;
     if (!this.#isPartlyApplied) this.#applyTimer.start(this.#options.clock.now());
     while (this.#nextToApply < this.#committed.length) {
       const entry = this.#committed[this.#nextToApply];
       assert(entry !== undefined, "the queue of committed entries has no hole");
       if (!this.#applyOne(machine, entry)) {
-        // A later turn continues this partly applied entry. If it needs a disk read first, that read schedules the turn.
+        // A later cycle continues this partly applied entry. If it needs a disk read first, that read schedules the cycle.
         const waitsForDisk = this.#maybeLoad(machine);
         return !waitsForDisk;
       }
       const now = this.#options.clock.now();
       this.#applyTimer.onApplied(entry, now);
-      turnBytes += entry.data.length;
-      const isAtByteLimit = turnBytes >= TURN_APPLY_BYTES;
+      cycleBytes += entry.data.length;
+      const isAtByteLimit = cycleBytes >= CYCLE_APPLY_BYTES;
       if (now >= deadlineMs || (isAtByteLimit && !this.#isLagging(now))) break;
-      if (isAtByteLimit) turnBytes = 0;
+      if (isAtByteLimit) cycleBytes = 0;
     }
     return this.applyBacklog > 0;
   }

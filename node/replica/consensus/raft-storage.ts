@@ -36,7 +36,7 @@ export class MemberRaftStorage implements RaftStorage {
   /** The index of the last membership change that was applied. The member sets it, and `snapshot` reads it. */
   membershipIndex = 0;
 
-  /** `schedule` asks for a turn of the Raft loop. */
+  /** `schedule` asks for a cycle of the Raft loop. */
   constructor(wal: Wal, machine: () => StateMachine, hardState: HardState, schedule: () => void) {
     this.#wal = wal;
     this.#machine = machine;

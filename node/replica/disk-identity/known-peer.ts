@@ -1,6 +1,6 @@
 /**
- * The state that `admission.ts` keeps about one peer, to detect members that run on an empty or outdated disk. Most of it comes
- * from the peer's handshakes. Each handshake has a *standing*, which describes the peer's disk and its run.
+ * The state that `disk-identity.ts` keeps about one peer, to detect members that run on an empty or outdated disk. Most of it
+ * comes from the peer's handshakes. Each handshake has a *standing*, which describes the peer's disk and its run.
  */
 import type { Handshake, Standing } from "../../../src/api/gen/peer.ts";
 import { runIdOf } from "./forgotten.ts";

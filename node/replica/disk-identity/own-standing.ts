@@ -19,7 +19,7 @@ import type { Replica } from "../consensus/replica.ts";
 import type { Links } from "../peer/links.ts";
 import { randomId } from "../../base/runtime/random.ts";
 import { buildHistory, completeHistory, type History } from "./history.ts";
-import type { DiskAtStart, Recollection } from "./recollection.ts";
+import type { DiskAtStart, RunRecords } from "./run-records.ts";
 
 export interface StandingContext extends Replica {
   readonly links: Links;
@@ -29,7 +29,7 @@ export interface StandingContext extends Replica {
 export class OwnStanding {
   readonly #context: StandingContext;
   /** Saves the runs, the suspension, and the leader's history on disk. */
-  readonly #recollection: Recollection;
+  readonly #runRecords: RunRecords;
   /** Tells this process from other leaders of the same term. A process leads a term at most once, so one ID serves for all. */
   readonly #leadershipId = randomId();
   /** The history of this member's own log. */
@@ -49,13 +49,13 @@ export class OwnStanding {
   #hasServed = false;
 
   /** `onDisk` is what the member read from its disk when it started. */
-  constructor(context: StandingContext, recollection: Recollection, onDisk: DiskAtStart) {
+  constructor(context: StandingContext, runRecords: RunRecords, onDisk: DiskAtStart) {
     this.#context = context;
-    this.#recollection = recollection;
+    this.#runRecords = runRecords;
     this.#history = onDisk.seen.history;
     this.#durableTerm = onDisk.term;
     // A suspension outlasts a restart.
-    if (recollection.isSuspended) this.suspend(null);
+    if (runRecords.isSuspended) this.suspend(null);
   }
 
   get isSuspended(): boolean {
@@ -68,22 +68,22 @@ export class OwnStanding {
   }
 
   /**
-   * Returns this member's standing; see `Standing` in peer.proto for its fields. `admitted` says whether it takes part in Raft.
+   * Returns this member's standing; see `Standing` in peer.proto for its fields. `isVerified` says whether it takes part in Raft.
    *
    * Without fsync, the standing has only the term at startup and no applied index. Otherwise, a power cut could erase what the
    * members have reported, and all of them would seem to have forgotten data.
    */
-  describe(admitted: boolean): Standing {
+  describe(isVerified: boolean): Standing {
     const { config, identity, loop } = this.#context;
     const { lastIndex, commit, membership, leader } = this.#context.raftStatus();
-    const { runs, settled, followed } = this.#recollection;
+    const { runs, settled, followed } = this.#runRecords;
     return {
       run: runs.count,
       runIds: runs.ids,
       term: this.#durableTerm,
       lastIndex,
       appliedIndex: config.fsync ? loop.applied : 0,
-      admitted,
+      admitted: isVerified,
       history: this.#history,
       commit,
       voters: membership.voters,
@@ -123,7 +123,7 @@ export class OwnStanding {
     const withCurrentTerm = [this.#history, historyOf(leader)].find(
       (history) => history.at(-1)?.term === term,
     );
-    this.#recollection.saveLeaderHistory(withCurrentTerm ?? this.#history);
+    this.#runRecords.saveLeaderHistory(withCurrentTerm ?? this.#history);
   }
 
   /** Brings the history up to the end of the log. */
@@ -158,7 +158,7 @@ export class OwnStanding {
   /** Suspends this member, and returns whether the suspension is new. `sighting` is the peer's record that caused it, if any. */
   suspend(sighting: Sighting | null): boolean {
     const { identity, logger, loop } = this.#context;
-    this.#recollection.suspend(sighting?.run ?? 0);
+    this.#runRecords.suspend(sighting?.run ?? 0);
     if (sighting !== null) this.#forgottenRuns.add(sighting.runId);
     if (this.isSuspended) return false;
     this.#suspensionId = randomId();
@@ -189,9 +189,9 @@ export class OwnStanding {
     // If this member is the leader itself, its own Raft state names the entry.
     const index = (this.#reinstatementIndex ??= loop.reinstatementOf(identity.memberId));
     if (index === null || Math.min(loop.applied, this.#context.wal.lastIndex()) < index) return;
-    const isSaved = this.#recollection.reinstate();
+    const isSaved = this.#runRecords.reinstate();
     if (!isSaved) return; // the disk is full, and the next tick tries again
-    for (const runId of this.#forgottenRuns) this.#recollection.settleRun(runId);
+    for (const runId of this.#forgottenRuns) this.#runRecords.settleRun(runId);
     this.#forgottenRuns.clear();
     this.#suspensionId = 0n;
     this.#reinstatementIndex = null;

@@ -20,7 +20,7 @@ import type { MemberId } from "../../../src/raft/types.ts";
 import { linearize } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { PeerCalls } from "../peer/calls.ts";
-import type { Admission } from "../disk-identity/admission.ts";
+import type { DiskIdentity } from "../disk-identity/disk-identity.ts";
 import type { Origin } from "../storage/origin.ts";
 
 /** The time limit for a hash. It is long, because a member hashes its whole store in small steps. */
@@ -59,7 +59,7 @@ interface Answer {
 type OwnHash = HistoryHash & Pick<Origin, "isWitness" | "copyId">;
 
 export interface HashCheckContext extends Replica {
-  readonly admission: Admission;
+  readonly diskIdentity: DiskIdentity;
   readonly origin: Origin;
   readonly peers: PeerCalls;
 }
@@ -217,7 +217,7 @@ export class HashCheck {
 
   /** Returns the peers' hashes at a revision. Leaves out peers that do not answer or have not reached the revision. */
   async #askPeers(at: Revisions, deadlineMs: number, attempts = 1): Promise<readonly Answer[]> {
-    const { admission, identity, machine, logger } = this.#context;
+    const { diskIdentity, identity, machine, logger } = this.#context;
     const others = machine.members.list().filter(({ id }) => id !== identity.memberId);
     const answers = await Promise.all(
       others.map(async (member): Promise<Answer | null> => {
@@ -238,7 +238,9 @@ export class HashCheck {
     // Leave out peers that are "apart": their log has, or may have, other entries than this member's, for example because they
     // have started on a wrong disk. Their data differs, but is not damaged, so both remedies for a difference would do harm. The
     // alarm would stop the healthy majority, and a rebuild would erase the writes that only those peers have.
-    return answers.filter((answer) => answer !== null).filter(({ id }) => !admission.isApart(id));
+    return answers
+      .filter((answer) => answer !== null)
+      .filter(({ id }) => !diskIdentity.isApart(id));
   }
 
   async #askPeer(

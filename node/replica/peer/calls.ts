@@ -66,7 +66,7 @@ export class PeerCalls {
   readonly #dial: PeerDialer;
   readonly #routeTo: (id: MemberId) => Route | null;
   readonly #clients = new Map<MemberId, PeerClients>();
-  /** The renewals of this event-loop turn, by user. */
+  /** The renewals of this event-loop iteration, by user. */
   readonly #renewals = new Map<string, Renewals>();
 
   constructor(
@@ -81,7 +81,7 @@ export class PeerCalls {
 
   /**
    * Renews a lease at the leader. Returns the TTL in seconds, or 0 if there is no such lease. A user's renewals of one event-loop
-   * turn share one call. Users do not share a call, because its answer waits for the slowest renewal. If `isChecked`,
+   * iteration share one call. Users do not share a call, because its answer waits for the slowest renewal. If `isChecked`,
    * the leader checks the user's permission, and may return `DENIED_TTL`.
    */
   async renewLease(
@@ -104,11 +104,11 @@ export class PeerCalls {
     return ttls[at] ?? 0;
   }
 
-  /** Returns an empty batch, which is sent at the end of this event-loop turn with the IDs that it has by then. */
+  /** Returns an empty batch, which is sent at the end of this event-loop iteration with the IDs that it has by then. */
   #beginRenewals(leader: MemberId, user: string, isChecked: boolean): Renewals {
     const ids: bigint[] = [];
-    const turnEnded = new Promise<void>((resolve) => setImmediate(resolve));
-    const answer = turnEnded.then(() => {
+    const iterationEnded = new Promise<void>((resolve) => setImmediate(resolve));
+    const answer = iterationEnded.then(() => {
       if (this.#renewals.get(user)?.ids === ids) this.#renewals.delete(user);
       return this.ask(leader, Peer.leaseRenew, {
         ids,

@@ -15,7 +15,7 @@ export const REMOVED_REFUSAL = "the member has been removed from the cluster";
 
 /**
  * The fields of a handshake that show whether a member's disk has lost entries or votes
- * (node/replica/disk-identity/admission.ts):
+ * (node/replica/disk-identity/disk-identity.ts):
  * - `standing`: what the sender's disk holds.
  * - `sighting`: what the sender has seen of the receiver.
  * - `running`: whether the run in that sighting is connected to the sender now.

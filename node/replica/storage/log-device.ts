@@ -322,7 +322,7 @@ export class FileLogDevice implements LogDevice {
 
   /**
    * Writes on the event loop, and resolves with the errno, or 0. The write waits for a microtask, so that the caller can first
-   * send the messages of its current turn.
+   * send the messages of its current cycle.
    */
   #writeOnLoop(fd: number, offset: number, bytes: Uint8Array): Promise<number> {
     return Promise.resolve().then(() => {

@@ -1,5 +1,5 @@
 /** Evicts a file from the page cache. */
-import { setImmediate as turn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { advise } from "../../../src/process/read-cached.ts";
 
 /** The kernel frees this much in about half a millisecond, during which the event loop is blocked. */
@@ -9,6 +9,6 @@ const STEP_BYTES = 4 * 1024 * 1024;
 export async function dropFromCache(fd: number, size: number): Promise<void> {
   for (let at = 0; at < size; at += STEP_BYTES) {
     advise(fd, "dontNeed", at, STEP_BYTES);
-    await turn();
+    await nextIteration();
   }
 }

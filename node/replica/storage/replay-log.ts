@@ -60,7 +60,7 @@ export async function applyEntry(
   machine: StateMachine,
   entry: Parameters<StateMachine["apply"]>[0],
 ): Promise<void> {
-  // A large entry is applied in slices, with a turn of the event loop between them.
+  // A large entry is applied in slices, with an iteration of the event loop between them.
   let isDone = machine.apply(entry);
   while (!isDone) {
     await systemScheduler.turn();

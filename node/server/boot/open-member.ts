@@ -39,7 +39,7 @@ import {
   type RebuildRequest,
   REPLACE_HINT,
 } from "../../replica/storage/rebuild-request.ts";
-import type { DiskAtStart } from "../../replica/disk-identity/recollection.ts";
+import type { DiskAtStart } from "../../replica/disk-identity/run-records.ts";
 import { beginRun, readRuns, readSeen } from "../../replica/disk-identity/runs.ts";
 import { repair } from "../../replica/integrity/repair.ts";
 import { replayLog } from "../../replica/storage/replay-log.ts";
@@ -85,7 +85,7 @@ export interface Opened {
   /** The data was damaged, and was replaced by a snapshot of a peer. */
   readonly rebuilt: boolean;
   /** What the disk recorded about earlier runs and about the peers. It reveals a disk that is empty, or is an older copy. */
-  readonly recollection: DiskAtStart;
+  readonly diskAtStart: DiskAtStart;
   readonly origin: Origin;
   readonly logTimes: LogTimes;
   readonly authors: Authors;
@@ -211,7 +211,7 @@ interface Attempt {
 /** The part of `Opened` that `openNew` and `openExisting` provide: the log, the store, and what belongs to them. */
 type OpenedCore = Omit<
   Opened,
-  "dataDir" | "recollection" | "origin" | "logTimes" | "authors" | "lastRun" | "unlock"
+  "dataDir" | "diskAtStart" | "origin" | "logTimes" | "authors" | "lastRun" | "unlock"
 >;
 
 async function openLocked(
@@ -223,7 +223,7 @@ async function openLocked(
   const attempt = { options, dataDir, lastRun, undo };
   const data = await (dataDir.hasMember ? openExisting(attempt) : openNew(attempt));
   const origin = openOrigin(dataDir, data);
-  const recollection = beginRunAndReadRecollection(dataDir, data);
+  const diskAtStart = beginRunAndReadDisk(dataDir, data);
   const logTimes = await LogTimes.open(dataDir.timesPath, options.logger, dataDir.space);
   const authors = await Authors.open({
     path: dataDir.authorsPath,
@@ -235,7 +235,7 @@ async function openLocked(
   });
   lastRun.onStoreOpen();
   undo.move();
-  return { ...data, dataDir, recollection, origin, logTimes, authors, lastRun };
+  return { ...data, dataDir, diskAtStart, origin, logTimes, authors, lastRun };
 }
 
 /** Creates the data of a new member. The identity is written last, so that an interrupted attempt is simply repeated. */
@@ -345,7 +345,7 @@ function openOrigin(dataDir: DataDir, { identity, machine }: OpenedCore): Origin
 }
 
 /** Records on the disk that a new run has begun, and returns what the disk knew at this start. */
-function beginRunAndReadRecollection(
+function beginRunAndReadDisk(
   dataDir: DataDir,
   { identity, hardState: { term }, wal }: OpenedCore,
 ): DiskAtStart {

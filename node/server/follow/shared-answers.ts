@@ -3,7 +3,7 @@
  * reads ask for the other cluster's position only once. A caller never joins a request that is already in flight, because that
  * answer could be older than the call.
  */
-import { setImmediate as turn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 
 /** The most requests in flight. While this limit is reached, all new callers share the next request. */
 const IN_FLIGHT_MAX = 8;
@@ -25,8 +25,8 @@ export class SharedAnswers<T> {
   }
 
   async #askLater(): Promise<T> {
-    // Waits for a turn of the event loop, so that more callers can join this request.
-    await turn();
+    // Waits for an iteration of the event loop, so that more callers can join this request.
+    await nextIteration();
     while (this.#inFlight >= IN_FLIGHT_MAX) await this.#requestEnded.promise;
     this.#nextAnswer = null;
     this.#inFlight++;

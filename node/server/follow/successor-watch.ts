@@ -120,7 +120,7 @@ export class SuccessorWatch {
         if (await this.#takesWrites(signal)) await this.#maybeYieldTo(other);
       });
     this.#starting = null;
-    // The next turn releases the calls that were held.
+    // The next cycle releases the calls that were held.
     if (!signal.aborted) context.loop.schedule();
   }
 

@@ -8,7 +8,7 @@ import type { ClusterContext } from "../rpc/context.ts";
 import { splitTarget } from "./gateway/access.ts";
 import { JSON_TYPE, METHOD_NOT_ALLOWED, TEXT, version } from "./http-routes.ts";
 
-type Context = Pick<ClusterContext, "identity" | "machine" | "admission">;
+type Context = Pick<ClusterContext, "identity" | "machine" | "diskIdentity">;
 
 const ROUTES: ReadonlyMap<string, (context: Context) => HttpResponse> = new Map([
   ["/members", members],
@@ -23,10 +23,10 @@ export function buildPeerHttp(context: Context): HttpHandler {
   };
 }
 
-function members({ identity, machine, admission }: Context): HttpResponse {
+function members({ identity, machine, diskIdentity }: Context): HttpResponse {
   const known = machine.members.list().toSorted((a, b) => Number(a.id - b.id));
   // The member is still joining, or has another history than the majority.
-  if (known.length === 0 || admission.isKeptOut)
+  if (known.length === 0 || diskIdentity.isKeptOut)
     return {
       status: 503,
       headers: TEXT,

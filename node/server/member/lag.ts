@@ -16,7 +16,7 @@ export class Lag {
   /** Null if no read is waiting. */
   #readBeganMs: number | null = null;
   #lateUntilMs = NEVER;
-  /** When the member noticed that its disk stalls, and had a stand-in. Null unless the member is still late. */
+  /** When the member noticed that its disk stalls, and had a forwarding peer. Null unless the member is still late. */
   #stalledAtMs: number | null = null;
 
   constructor(context: Replica) {
@@ -56,7 +56,7 @@ export class Lag {
       return;
     }
     if (MEMBER_STATES[states.own].calls !== "forward") return;
-    if (states.standIn !== null && health.impairment === "disk" && health.isStalled)
+    if (states.forwardingPeer !== null && health.impairment === "disk" && health.isStalled)
       this.#stalledAtMs ??= nowMs;
     const beganByMs = this.#waitedMs(nowMs) >= requestTimeoutMs(config) ? nowMs : this.#stalledAtMs;
     if (beganByMs === null) return;

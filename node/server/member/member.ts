@@ -1,6 +1,6 @@
 /**
  * Connects the parts of one member, and starts and stops them. The decisions are made in the parts, most of which get the member
- * itself as their context. A turn is one round of the Raft loop, which persists, sends, and applies what has arrived.
+ * itself as their context. A cycle is one pass of the Raft loop, which persists, sends, and applies what has arrived.
  */
 import type { ApiError } from "../../../src/api/api-errors.ts";
 import { HeaderIds, type HeaderFields } from "../../../src/api/fast-encoders.ts";
@@ -23,7 +23,7 @@ import { DEFAULT_PEER_URL } from "../../base/config/flags.ts";
 import type { DataDir, Identity } from "../../replica/storage/data-dir.ts";
 import type { Origin } from "../../replica/storage/origin.ts";
 import { SelfRemoval } from "./self-removal.ts";
-import { Admission } from "../../replica/disk-identity/admission.ts";
+import { DiskIdentity } from "../../replica/disk-identity/disk-identity.ts";
 import { Fence } from "../../replica/integrity/fence.ts";
 import { Integrity } from "../../replica/integrity/integrity.ts";
 import { Usage } from "../../recorder/usage.ts";
@@ -33,7 +33,7 @@ import { PrefixLimits } from "../rpc/handlers/prefix-limits.ts";
 import { StateKeeper } from "./state-keeper.ts";
 import { SpaceQuota } from "./space-quota.ts";
 import { catchUp } from "../rpc/range/fresh-reads.ts";
-import { Detours } from "../rpc/routing/detours.ts";
+import { Routing } from "../rpc/routing/routing.ts";
 import { Forwarder } from "../rpc/forward/forwarder.ts";
 import { ReadFloor } from "../rpc/forward/read-floor.ts";
 import { RestartGate } from "../rpc/routing/restart-gate.ts";
@@ -121,7 +121,7 @@ export class Member implements Replica {
   /** Determines the states of this member and of its peers, such as impaired. */
   readonly states: StateKeeper = new StateKeeper(this);
   /** Holds, forwards, or rejects the calls of clients while this member is not healthy. */
-  readonly detours: Detours;
+  readonly routing: Routing;
   readonly forwarder: Forwarder = new Forwarder(this);
   readonly floor: ReadFloor = new ReadFloor(this);
   readonly paths: PathChecks = new PathChecks(this);
@@ -161,7 +161,7 @@ export class Member implements Replica {
   /** Withholds the store after a majority has outvoted it. */
   readonly fence: Fence;
   /** Protects the cluster from members that have forgotten data, because they run on an empty disk or an older copy. */
-  readonly admission: Admission;
+  readonly diskIdentity: DiskIdentity;
   readonly version: ClusterVersion = new ClusterVersion(this);
   readonly openMachine: (backend: Backend) => Promise<StateMachine>;
 
@@ -218,12 +218,12 @@ export class Member implements Replica {
     this.loop = this.#buildLoop();
     this.health = new HealthMonitor(this);
     this.restartGate = new RestartGate(this, opened);
-    this.detours = new Detours(this);
+    this.routing = new Routing(this);
     this.peers = this.#buildPeerCalls();
     this.snapshots = new SnapshotTransfer(this, options.connect);
     this.space = new StoreSpace(() => this.#machine, config.quotaBytes);
     this.#selfRemoval = new SelfRemoval(this, options.onEnd);
-    this.admission = new Admission(this, opened.recollection, options.dial, options.onFatal);
+    this.diskIdentity = new DiskIdentity(this, opened.diskAtStart, options.dial, options.onFatal);
     this.links = this.#buildLinks();
     this.watch = new WatchStore({
       history: this.#machine.store,
@@ -243,7 +243,7 @@ export class Member implements Replica {
     this.#listenTo(this.#machine);
     this.fence.watchers.add(() => {
       if (!this.fence.isRaised) return;
-      this.detours.endStreams();
+      this.routing.endStreams();
       this.snapshots.abortSending();
     });
   }
@@ -252,17 +252,17 @@ export class Member implements Replica {
     return this.#machine;
   }
 
-  /** Starts the parts. `clients`, the gRPC server for clients, is flushed after each turn, so that replies leave at once. */
+  /** Starts the parts. `clients`, the gRPC server for clients, is flushed after each cycle, so that replies leave at once. */
   start(clients: Pick<GrpcServer, "flush">): void {
     this.#clients = clients;
-    const { lastRun, recollection, rebuilt } = this.#options.opened;
+    const { lastRun, diskAtStart, rebuilt } = this.#options.opened;
     this.recorder.start({
       wasShutDown: lastRun.wasShutDown,
-      isBlank: recollection.isBlank,
+      isBlank: diskAtStart.isBlank,
       rebuilt,
     });
     this.#onMembers();
-    this.admission.start();
+    this.diskIdentity.start();
     this.states.start();
     this.#periodicTasks.start();
     this.integrity.start();
@@ -300,7 +300,7 @@ export class Member implements Replica {
     this.forwarder.stop();
     this.peers.close();
     this.authenticator.passwords.close();
-    await this.admission.stop();
+    await this.diskIdentity.stop();
     await this.usage.stop();
     await this.retention.settle();
     await this.logTimes.close();
@@ -421,13 +421,13 @@ export class Member implements Replica {
       this.#options.connect,
       {
         onUnreachable: (peer) => {
-          this.admission.onTried(peer);
+          this.diskIdentity.onTried(peer);
           this.loop.onUnreachable(peer);
         },
         onDisconnected: (peer, refusals) => this.loop.onDisconnected(peer, refusals),
-        onAnswer: (peer, answer) => this.admission.onAnswer(peer, answer),
+        onAnswer: (peer, answer) => this.diskIdentity.onAnswer(peer, answer),
         reportFor: (peer) => this.health.reportFor(peer),
-        evidenceFor: (peer) => this.admission.evidenceFor(peer),
+        evidenceFor: (peer) => this.diskIdentity.evidenceFor(peer),
         onRemoved: (peer) => this.#selfRemoval.onRemovalReported(peer),
         onSnapshot: (message) => this.snapshots.send(message),
       },
@@ -442,19 +442,19 @@ export class Member implements Replica {
     const events: LoopEvents = {
       send: (messages) => {
         // The messages are dropped while the check for forgotten data keeps this member out of Raft.
-        if (this.admission.isAdmitted) this.links.send(messages);
+        if (this.diskIdentity.isVerified) this.links.send(messages);
       },
       onSoftState: (next, before) => this.#onSoftState(next, before),
-      onContradiction: (peer, found) => this.admission.onContradiction(peer, found),
+      onContradiction: (peer, found) => this.diskIdentity.onContradiction(peer, found),
       installSnapshot: (position) => this.#installSnapshot(position),
-      endOfTurn: (applied) => {
+      endOfCycle: (applied) => {
         this.#maybeCampaign(applied);
         // If the watchers need records from the store, send the replies first, so that they do not wait for those reads.
         if (this.watch.hasUnreadRecords) this.#clients?.flush();
         this.watch.flush();
-        this.restartGate.onTurn();
-        this.detours.onTurn();
-        this.logReaders.onTurn();
+        this.restartGate.onCycle();
+        this.routing.onCycle();
+        this.logReaders.onCycle();
         this.#clients?.flush();
       },
     };
@@ -465,7 +465,7 @@ export class Member implements Replica {
       events,
       clock: performance,
       logger: this.logger,
-      soon: (turn, atOnce) => (atOnce ? queueMicrotask(turn) : setImmediate(turn)),
+      soon: (cycle, atOnce) => (atOnce ? queueMicrotask(cycle) : setImmediate(cycle)),
       onFatal: this.#options.onFatal,
       applied: this.#machine.appliedIndex as Index,
       hardState: this.#options.opened.hardState,
@@ -579,7 +579,7 @@ export class Member implements Replica {
       this.successor.update();
     }
     if (next.leader === NO_MEMBER) return;
-    this.admission.onLeader(next.leader);
+    this.diskIdentity.onLeader(next.leader);
     void this.#publisher.publish();
   }
 }

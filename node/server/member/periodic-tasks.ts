@@ -23,14 +23,14 @@ import type { LogRetention } from "./log-retention.ts";
 import { TimeKeeper, type TimeKeeperContext } from "./time-keeper.ts";
 import { proposeInternal } from "../../replica/consensus/propose.ts";
 import type { Freshness } from "../follow/freshness.ts";
-import type { Admission } from "../../replica/disk-identity/admission.ts";
+import type { DiskIdentity } from "../../replica/disk-identity/disk-identity.ts";
 import type { Integrity } from "../../replica/integrity/integrity.ts";
 import type { Links } from "../../replica/peer/links.ts";
 import type { LeaseHolders } from "../../recorder/lease-holders.ts";
 import type { Recorder } from "../../recorder/recorder.ts";
 import type { Usage } from "../../recorder/usage.ts";
 import type { Writers } from "../../recorder/writers.ts";
-import type { Detours } from "../rpc/routing/detours.ts";
+import type { Routing } from "../rpc/routing/routing.ts";
 import type { Forwarder } from "../rpc/forward/forwarder.ts";
 import { threadCpuMs } from "../../base/runtime/thread-cpu.ts";
 import type { Authors } from "../../recorder/authors.ts";
@@ -39,12 +39,12 @@ import type { StateKeeper } from "./state-keeper.ts";
 
 interface TaskContext extends DiskContext, TimeKeeperContext {
   /** Protects the cluster from members that have forgotten data. */
-  readonly admission: Admission;
+  readonly diskIdentity: DiskIdentity;
   readonly authenticator: Authenticator;
   /** Records who made each version of a key. */
   readonly authors: Authors;
   /** Decides what happens to calls that this member cannot serve well itself. */
-  readonly detours: Detours;
+  readonly routing: Routing;
   readonly forwarder: Forwarder;
   /** Tracks how old the data of a standby or read replica is. */
   readonly freshness: Freshness;
@@ -138,7 +138,7 @@ export class PeriodicTasks {
     this.#context.recorder.onHeartbeat(lateMs, cpuMs);
 
     // Then let each part do its work.
-    this.#context.admission.tick(now);
+    this.#context.diskIdentity.tick(now);
     // Raft takes a tick that is on time at once. A late tick waits until the received messages are read, so that a blocked event
     // loop does not look like a silent leader.
     const isOnTime = lateMs <= ON_TIME_MS;
@@ -147,8 +147,8 @@ export class PeriodicTasks {
     // After a late heartbeat, the peers' answers may still be unread, so their links only seem to be down.
     if (lateMs < config.heartbeatMs) this.#context.forwarder.tick();
     this.#context.states.tick(now, lateMs);
-    this.#context.detours.tick(now);
-    // This comes after the detours have moved the streams, which would otherwise fail with what they wait for.
+    this.#context.routing.tick(now);
+    // This comes after routing has moved the streams, which would otherwise fail with what they wait for.
     this.#context.states.lag.failHopelessWaits(now);
     this.#context.holders.tick(now);
     leases.tick();

@@ -32,7 +32,7 @@ export class AttributesPublisher {
     try {
       // A member that starts without a term on its disk concludes that it has never published anything
       // (`node/replica/disk-identity`). So the term must be on disk first. The member has just learned it from the leader, and
-      // writes it at the end of this turn of the event loop.
+      // writes it at the end of this iteration of the event loop.
       await new Promise((resolve) => setImmediate(resolve));
       await this.#context.loop.saved();
       const body = Buffer.from(encodeMemberAttributes({ id, name, clientUrls }));

@@ -5,7 +5,7 @@
  * `abandon` after a failure. `complete` offers the snapshot to Raft. If Raft accepts it, the member calls `take` and installs it.
  */
 import { randomBytes } from "node:crypto";
-import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/promises";
 import { snapshotHeader } from "../../../src/api/gen/peer.ts";
 import type { SnapshotHeader } from "../../../src/api/gen/peer.ts";
 import type { Backend } from "../../../src/backend/backend.ts";
@@ -30,7 +30,7 @@ import { discardStore, doubtStore, markOutvoted } from "../../replica/storage/di
 import { refusalForRoom, roomForSnapshot } from "../../replica/storage/snapshot-room.ts";
 import type { Origin } from "../../replica/storage/origin.ts";
 import type { RaftLoop } from "../../replica/consensus/raft-loop.ts";
-import type { Admission } from "../../replica/disk-identity/admission.ts";
+import type { DiskIdentity } from "../../replica/disk-identity/disk-identity.ts";
 import type { CopyProgress } from "../../base/stats/copy-progress.ts";
 import type { MemberStats } from "../../base/stats/stats.ts";
 import type { PeerCalls } from "../../replica/peer/calls.ts";
@@ -64,7 +64,7 @@ export interface SnapshotTransferContext {
   readonly machine: StateMachine;
   readonly peers: Pick<PeerCalls, "urlOf">;
   readonly catchUps: CatchUps;
-  readonly admission: Pick<Admission, "accepts" | "isApart">;
+  readonly diskIdentity: Pick<DiskIdentity, "accepts" | "isApart">;
   openMachine(backend: Backend): Promise<StateMachine>;
   raftStatus(): RaftStatus;
 }
@@ -166,7 +166,7 @@ export class SnapshotTransfer implements SnapshotTarget {
       return "the snapshot header is incomplete";
     const refused = refusalOf(identity, header.handshake, (id) => machine.members.isRemoved(id));
     if (refused !== "") return refused;
-    if (!this.#context.admission.accepts(header.handshake)) return SENDER_NOT_ACCEPTED;
+    if (!this.#context.diskIdentity.accepts(header.handshake)) return SENDER_NOT_ACCEPTED;
     if (header.term < loop.softState.term) return "the sender is no longer the leader";
     // A transfer that resumes has already taken a part of its room.
     if (header.mark.index > machine.appliedIndex)
@@ -203,7 +203,7 @@ export class SnapshotTransfer implements SnapshotTarget {
 
   /** Offers the received store to Raft. Resolves once the member has taken it, and rejects if it is not used. */
   async complete(header: SnapshotHeader, path: string, backend: Backend): Promise<void> {
-    const { admission, logger } = this.#context;
+    const { diskIdentity, logger } = this.#context;
     // Prepare the change of stores on disk now. Once Raft has accepted the snapshot, a full disk must not prevent its use.
     this.#context.dataDir.prepareStore(path);
     const machine = await this.#context.openMachine(backend);
@@ -211,7 +211,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     try {
       await this.#maybeDoubtStore(machine);
       // During a long transfer, this member may have learned that the sender's log has diverged from its own.
-      if (admission.isApart(header.handshake?.from ?? 0n))
+      if (diskIdentity.isApart(header.handshake?.from ?? 0n))
         throw new QuorateError("failedPrecondition", SENDER_NOT_ACCEPTED);
     } catch (error) {
       await machine.close();
@@ -224,7 +224,7 @@ export class SnapshotTransfer implements SnapshotTarget {
       membership: machine.membership() as Membership,
     };
     this.#offer(header, position);
-    await nextTurn();
+    await nextIteration();
     while (this.#mayInstall(position)) await sleep(POLL_INSTALL_MS);
     const wasTaken = this.#candidate === null;
     if (wasTaken) {

@@ -34,7 +34,7 @@ export class Stalls {
     const unlessOutOfSpace = (position: Work["position"]) => (): number | null =>
       isWaitingForDiskSpace(context) ? null : position();
     const positions: Readonly<Record<string, Work["position"]>> = {
-      "the Raft loop": () => context.loop.turns,
+      "the Raft loop": () => context.loop.cycles,
       "a write of the log": unlessOutOfSpace(() => this.#logPosition()),
       "a write of the store": unlessOutOfSpace(() => this.#storePosition()),
       "applying the log": unlessOutOfSpace(() => this.#applyPosition()),

@@ -1,13 +1,13 @@
 /**
  * Finds the state of this member and of its peers (`src/api/member-states.ts`). A member that is impaired or behind forwards the
- * calls of its clients to a ready peer, its stand-in, which is also chosen here.
+ * calls of its clients to a ready peer, its forwarding peer, which is also chosen here.
  *
  * A member becomes behind, and recovers, in these steps:
  * 1. It may have missed entries after a start, an impairment, a pause of its process, or a time without a leader. So it must
  *    catch up with a linearizable read, which waits until everything committed is applied.
  * 2. Unless it forwards calls already, it gets one election timeout for that, counted from the end of the trouble. After that, it
  *    is behind, provided that it does not lead and some peer is ready.
- * 3. Once the read succeeds without an impairment, the member has caught up, and needs no stand-in.
+ * 3. Once the read succeeds without an impairment, the member has caught up, and needs no forwarding peer.
  */
 import { OUTVOTED } from "../../../src/api/boot.ts";
 import { describeImpairment } from "../../../src/api/impairments.ts";
@@ -20,7 +20,7 @@ import { type MemberId, NO_MEMBER } from "../../../src/raft/types.ts";
 import type { HealthMonitor } from "../../replica/consensus/health-monitor.ts";
 import type { Replica, States } from "../../replica/consensus/replica.ts";
 import type { Freshness } from "../follow/freshness.ts";
-import type { Admission } from "../../replica/disk-identity/admission.ts";
+import type { DiskIdentity } from "../../replica/disk-identity/disk-identity.ts";
 import type { Fence } from "../../replica/integrity/fence.ts";
 import type { RestartGate } from "../rpc/routing/restart-gate.ts";
 import { majority } from "../../../src/raft/quorum.ts";
@@ -28,15 +28,17 @@ import type { Links } from "../../replica/peer/links.ts";
 import type { PathChecks } from "../../replica/peer/path-checks.ts";
 import { Lag } from "./lag.ts";
 
-/** The stand-in is replaced only by a peer whose round trip is this much shorter, because each change moves all streams. */
-const STAND_IN_BONUS_MS = 100;
+/**
+ * The forwarding peer is replaced only by a peer whose round trip is this much shorter, because each change moves all streams.
+ */
+const FORWARDING_PEER_BONUS_MS = 100;
 /** The leader is preferred among peers that are about equally near, because it saves a round trip. */
 const LEADER_BONUS_MS = 20;
 /** After this many election timeouts without a leader or a ready peer, the member assumes that it has no quorum. */
 const NO_QUORUM_ELECTIONS = 2;
 
 interface StateContext extends Replica {
-  readonly admission: Admission;
+  readonly diskIdentity: DiskIdentity;
   readonly fence: Fence;
   readonly freshness: Freshness;
   readonly health: HealthMonitor;
@@ -61,7 +63,7 @@ export class StateKeeper implements States {
   #catchUpDeadlineMs = Number.POSITIVE_INFINITY;
   #startedAtMs = Number.POSITIVE_INFINITY;
   #isBehind = false;
-  #standIn: MemberId | null = null;
+  #forwardingPeer: MemberId | null = null;
   /** The member cannot serve calls, and cannot get them to the peers that probably could. */
   #isStranded = false;
   /** The last heartbeat at which the member knew a leader or a ready peer. */
@@ -81,9 +83,9 @@ export class StateKeeper implements States {
   /** The state of this member. If several states apply, the first one below wins. */
   get own(): MemberState {
     const context = this.#context;
-    const { admission, config, freshness, health, identity, machine } = context;
-    if (admission.isKeptOut) return "keptOut";
-    if (admission.isSuspended) return "suspended";
+    const { diskIdentity, config, freshness, health, identity, machine } = context;
+    if (diskIdentity.isKeptOut) return "keptOut";
+    if (diskIdentity.isSuspended) return "suspended";
     if (context.fence.isRaised) return "outvoted";
     if (context.isLearner()) return "learner";
     if (machine.alarms.isCorrupt(identity.memberId)) return "corrupt";
@@ -105,8 +107,8 @@ export class StateKeeper implements States {
   }
 
   get withheld(): string | null {
-    const { admission, fence } = this.#context;
-    return admission.problem ?? (fence.isRaised ? OUTVOTED : null);
+    const { diskIdentity, fence } = this.#context;
+    return diskIdentity.problem ?? (fence.isRaised ? OUTVOTED : null);
   }
 
   /** Why this member is not ready; empty if it is ready. */
@@ -122,18 +124,20 @@ export class StateKeeper implements States {
     return `this member ${MEMBER_STATES[state].means}`;
   }
 
-  /** What to do with the calls of clients. Without a stand-in, the member steers: it serves them, but asks clients to move. */
+  /**
+   * What to do with the calls of clients. Without a forwarding peer, the member steers: it serves them, but asks clients to move.
+   */
   get calls(): CallHandling {
     const { health } = this.#context;
     // This runs for every call, so a healthy member skips working out its exact state.
     if (!this.#mustCatchUp && health.impairment === null && this.withheld === null) return "serve";
     const { calls } = MEMBER_STATES[this.own];
     if (this.#isStranded && calls !== "withhold") return "reject";
-    return calls === "forward" && this.#standIn === null ? "steer" : calls;
+    return calls === "forward" && this.#forwardingPeer === null ? "steer" : calls;
   }
 
-  get standIn(): MemberId | null {
-    return this.calls === "forward" ? this.#standIn : null;
+  get forwardingPeer(): MemberId | null {
+    return this.calls === "forward" ? this.#forwardingPeer : null;
   }
 
   get keepsUp(): boolean {
@@ -153,9 +157,9 @@ export class StateKeeper implements States {
    * - The peer is suspended if its disk has lost data. Raft knows that before the peer reports it.
    */
   of(id: MemberId): MemberState {
-    const { admission, health, identity } = this.#context;
+    const { diskIdentity, health, identity } = this.#context;
     if (id === identity.memberId) return this.own;
-    if (admission.isApart(id)) return "keptOut";
+    if (diskIdentity.isApart(id)) return "keptOut";
     if (this.#context.raftStatus().suspended.has(id)) return "suspended";
     return health.stateOf(id) ?? "serving";
   }
@@ -173,8 +177,8 @@ export class StateKeeper implements States {
   }
 
   /**
-   * Decides whether this member must catch up, whether it is behind, and which peer is its stand-in. Called at each heartbeat,
-   * after the member has judged its health. The heartbeat came `lateMs` late.
+   * Decides whether this member must catch up, whether it is behind, and which peer is its forwarding peer. Called at each
+   * heartbeat, after the member has judged its health. The heartbeat came `lateMs` late.
    */
   tick(nowMs: number, lateMs: number): void {
     const { config, health, paths } = this.#context;
@@ -200,8 +204,8 @@ export class StateKeeper implements States {
     // A ready peer cannot stand in if it is disconnected.
     const candidates = ready.filter((peer) => health.takesCalls(peer));
     for (const peer of candidates) paths.maybeCheck(peer);
-    this.#standIn = this.#nearest(candidates.filter((peer) => !paths.isDoubted(peer)));
-    const losesCalls = candidates.length > 0 && this.#standIn === null;
+    this.#forwardingPeer = this.#nearest(candidates.filter((peer) => !paths.isDoubted(peer)));
+    const losesCalls = candidates.length > 0 && this.#forwardingPeer === null;
     this.#isStranded =
       MEMBER_STATES[this.own].calls === "forward"
         ? losesCalls && this.lag.isLate
@@ -240,7 +244,7 @@ export class StateKeeper implements States {
   }
 
   /**
-   * Returns the other voters that answer and are ready. A member that already has a stand-in also accepts peers without a
+   * Returns the other voters that answer and are ready. A member that already has a forwarding peer also accepts peers without a
    * leader, because every election leaves them without one for a moment.
    */
   #readyPeers(): MemberId[] {
@@ -248,16 +252,18 @@ export class StateKeeper implements States {
     return (machine.membership().voters as readonly MemberId[]).filter((peer) => {
       if (!health.isAnswering(peer)) return false;
       const state = this.of(peer);
-      return MEMBER_STATES[state].isReady || (state === "leaderless" && this.#standIn !== null);
+      return (
+        MEMBER_STATES[state].isReady || (state === "leaderless" && this.#forwardingPeer !== null)
+      );
     });
   }
 
-  /** Chooses the stand-in: the peer through which a call reaches the leader soonest, after the bonuses are subtracted. */
+  /** Chooses the forwarding peer: the peer through which a call reaches the leader soonest, after the bonuses are subtracted. */
   #nearest(peers: readonly MemberId[]): MemberId | null {
     const context = this.#context;
     const costOf = (peer: MemberId): number =>
-      context.health.detourMs(peer) -
-      (peer === this.#standIn ? STAND_IN_BONUS_MS : 0) -
+      context.health.roundTripViaMs(peer) -
+      (peer === this.#forwardingPeer ? FORWARDING_PEER_BONUS_MS : 0) -
       (peer === context.leader() ? LEADER_BONUS_MS : 0);
     return peers.toSorted((a, b) => costOf(a) - costOf(b))[0] ?? null;
   }
@@ -284,7 +290,7 @@ export class StateKeeper implements States {
         this.#mustCatchUp = false;
         this.#isBehind = false;
         this.#isStranded = false;
-        this.#standIn = null;
+        this.#forwardingPeer = null;
         this.lag.onCaughtUp();
       },
       onReadFailure: () => {

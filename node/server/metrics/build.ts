@@ -38,7 +38,7 @@ export function buildMetrics(parts: MetricsParts): Registry {
   exposeCalls(registry, parts);
   exposeNetwork(registry, parts.member);
   exposeQuorate(registry, parts);
-  exposeIntegrity(registry, parts.member.integrity, parts.member.admission);
+  exposeIntegrity(registry, parts.member.integrity, parts.member.diskIdentity);
   exposeLeases(registry, parts.member);
   exposeAuth(registry, parts.member);
   exposeUsage(registry, parts.member);

@@ -1,13 +1,13 @@
 /** Metrics `quorate_integrity_…` of the checks for damaged and divergent data. */
 import type { Registry } from "prom-client";
 import { prefixed } from "../../../src/process/metrics.ts";
-import type { Admission } from "../../replica/disk-identity/admission.ts";
+import type { DiskIdentity } from "../../replica/disk-identity/disk-identity.ts";
 import type { Integrity } from "../../replica/integrity/integrity.ts";
 
 export function exposeIntegrity(
   registry: Registry,
   integrity: Integrity,
-  admission: Admission,
+  diskIdentity: DiskIdentity,
 ): void {
   const { scrub, checks: comparisons } = integrity;
   const { gauge, counter } = prefixed(registry, "quorate_integrity_");
@@ -49,12 +49,12 @@ export function exposeIntegrity(
   gauge(
     "suspended",
     "1 while this member's vote is suspended, because its disk is empty or an older copy.",
-    () => Number(admission.isSuspended),
+    () => Number(diskIdentity.isSuspended),
   );
   gauge(
     "kept_out",
     "1 while this member is kept out, because it has another history than the majority.",
-    () => Number(admission.isKeptOut),
+    () => Number(diskIdentity.isKeptOut),
   );
   gauge(
     "rebuilt",

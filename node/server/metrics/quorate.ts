@@ -35,7 +35,7 @@ export function exposeQuorate(registry: Registry, parts: QuorateParts): void {
   exposePeers(registry, parts.member);
 }
 
-function exposeHealth(registry: Registry, { detours, forwarder, health, states }: Member): void {
+function exposeHealth(registry: Registry, { routing, forwarder, health, states }: Member): void {
   exposeLabeled(
     registry,
     "gauge",
@@ -62,7 +62,7 @@ function exposeHealth(registry: Registry, { detours, forwarder, health, states }
   prefixed(registry, "quorate_server_").counter(
     "redirected_calls_total",
     "Calls and streams that this member has ended because of its state, so that their clients try another member.",
-    () => detours.redirectedCount,
+    () => routing.redirectedCount,
   );
   prefixed(registry, "quorate_server_").counter(
     "forwarded_calls_total",
@@ -124,7 +124,7 @@ function exposeProcess(registry: Registry, { member, slow }: QuorateParts): void
   histogram(
     "turn_proposals",
     "Proposals submitted to Raft per event-loop turn.",
-    stats.proposalsPerTurn,
+    stats.proposalsPerCycle,
   );
   histogram(
     "commit_seconds",

@@ -11,7 +11,7 @@ import type { Replica } from "../../replica/consensus/replica.ts";
 import type { Freshness } from "../follow/freshness.ts";
 import type { SourceReader } from "../follow/source-reader.ts";
 import type { SuccessorWatch } from "../follow/successor-watch.ts";
-import type { Admission } from "../../replica/disk-identity/admission.ts";
+import type { DiskIdentity } from "../../replica/disk-identity/disk-identity.ts";
 import type { Fence } from "../../replica/integrity/fence.ts";
 import type { PrefixLimits } from "./handlers/prefix-limits.ts";
 import type { PeerCalls } from "../../replica/peer/calls.ts";
@@ -70,7 +70,7 @@ export interface LeaseContext extends CallContext, Quota {
 /** For membership and versions, which depend on the state of the peers. */
 export interface ClusterContext extends CallContext {
   readonly catchUps: CatchUps;
-  readonly admission: Admission;
+  readonly diskIdentity: DiskIdentity;
   readonly fence: Fence;
   readonly links: Links;
   readonly peers: PeerCalls;

@@ -63,7 +63,7 @@ export interface LocalCallsOptions {
   readonly onError: (error: unknown, where: string) => void;
 }
 
-/** A longer reply counts as unsent until it is written, which takes several turns. */
+/** A longer reply counts as unsent until it is written, which takes several iterations of the event loop. */
 export const SHORT_BYTES_MAX: number = 48 * 1024;
 const UNKNOWN_METHOD = { status: Status.unimplemented, text: "unknown method" } as const;
 

@@ -57,7 +57,10 @@ export class PartedReply {
     if (!(this.#source instanceof Uint8Array)) this.#source.onDropped();
   }
 
-  /** A part that is at hand counts in the turn in which there is room for it, so that the next reply sees less room. */
+  /**
+   * A part that is at hand counts in the iteration of the event loop in which there is room for it, so that the next reply sees
+   * less room.
+   */
   #take(source: ReplySource): Promise<Uint8Array | null> {
     const count = (part: Uint8Array | null): Uint8Array | null => {
       if (!this.#isDropped) this.#share?.add(part?.length ?? 0);

@@ -1,7 +1,7 @@
 /**
  * Builds the methods that clients can call, by path. `rpcs.ts` has one row for each RPC, which declares its handler and its
  * rules; `row.ts` explains the fields. A call passes two steps before it reaches its handler:
- * - The detours hold, forward, or reject the call if this member cannot serve it well.
+ * - Routing holds, forwards, or rejects the call if this member cannot serve it well.
  * - The `Guard` validates the request and checks its permission.
  */
 import {
@@ -16,7 +16,7 @@ import { CommandField } from "../../../src/state-machine/command.ts";
 import { proposeCall } from "../../replica/consensus/propose.ts";
 import { Guard } from "./access/authorize.ts";
 import type { RpcContext } from "./context.ts";
-import type { Detours } from "./routing/detours.ts";
+import type { Routing } from "./routing/routing.ts";
 import { answerWithHeader } from "./headers.ts";
 import type { HealthService } from "./handlers/health.ts";
 import { LocalCalls } from "./local-call.ts";
@@ -29,7 +29,7 @@ import { SnapshotStreams } from "./handlers/snapshot.ts";
 import type { StreamWatchdog } from "./routing/stream-watchdog.ts";
 
 interface RouterContext extends RpcContext {
-  readonly detours: Detours;
+  readonly routing: Routing;
 }
 
 export function buildRouter(
@@ -49,7 +49,7 @@ export function buildRouter(
     const method = buildMethod(context, watchdog, parts, rpc);
     const { always, alwaysOpen } = rpc.row;
     const isServedInAnyState = always !== undefined || alwaysOpen !== undefined;
-    router.set(rpc.spec.path, isServedInAnyState ? method : context.detours.guard(rpc, method));
+    router.set(rpc.spec.path, isServedInAnyState ? method : context.routing.guard(rpc, method));
   }
   // Older tools call gRPC's reflection service by its v1alpha path.
   return router.set(REFLECTION_V1ALPHA.path, {
@@ -87,7 +87,7 @@ function buildMethod(
   });
   if (row.moves !== undefined)
     return stream((call) =>
-      context.detours.openMoving(rpc, call, (position) => row.moves(context, call, position)),
+      context.routing.openMoving(rpc, call, (position) => row.moves(context, call, position)),
     );
   if (row.open !== undefined)
     return stream((call) => guard.stream(call, () => row.open(context, call, parts)));

@@ -85,7 +85,7 @@ export function decodeFollowCatchUpResponse(buffer: Uint8Array, start = 0, end: 
   return mergeFollowCatchUpResponse(openReader(buffer, start, end), followCatchUpResponse());
 }
 
-/** The messages of one turn of the event loop. The first of a stream has a handshake, and so has each probe. */
+/** The messages of one iteration of the event loop. The first of a stream has a handshake, and so has each probe. */
 export interface PeerMessages {
   handshake: Handshake | null;
   messages: readonly RaftMessage[];
@@ -475,7 +475,7 @@ export function decodeHandshake(buffer: Uint8Array, start = 0, end: number = buf
   return mergeHandshake(openReader(buffer, start, end), handshake());
 }
 
-/** See node/replica/disk-identity/admission.ts. */
+/** See node/replica/disk-identity/disk-identity.ts. */
 export interface Standing {
   /** The number of the sender's run, and the ids of its last runs, which end with this one. */
   run: number;

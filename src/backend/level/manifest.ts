@@ -14,8 +14,8 @@ import { crc32c } from "../../base/checksum.ts";
 import { QuorateError } from "../../base/errors.ts";
 
 const BLOCK_BYTES = 32 * 1024;
-/** Version edits applied in one turn of the event loop: well under a millisecond of work. */
-const EDITS_PER_TURN = 500;
+/** Version edits applied in one iteration of the event loop: well under a millisecond of work. */
+const EDITS_PER_ITERATION = 500;
 /** The head of a fragment has a masked CRC (4 bytes), the data's length (2), and a type (1). The CRC covers type and data. */
 const FRAGMENT_HEAD_BYTES = 7;
 const FRAGMENT_LENGTH_OFFSET = 4;
@@ -110,7 +110,8 @@ export class ManifestReader {
       edit.applyTo(this.#tablesByLevel);
       this.#logNumber = edit.logNumber ?? this.#logNumber;
       this.#readUpTo = blockStart + end;
-      if (++edits % EDITS_PER_TURN === 0) await new Promise((resolve) => setImmediate(resolve));
+      if (++edits % EDITS_PER_ITERATION === 0)
+        await new Promise((resolve) => setImmediate(resolve));
     }
   }
 }

@@ -13,7 +13,7 @@ import type { Release, WriteGate } from "./write-gate.ts";
 export type Level = ClassicLevel<Uint8Array, Uint8Array>;
 type NativeSnapshot = ReturnType<Level["snapshot"]>;
 
-/** Size of one read of an iterator: large, because each read waits for a turn of the event loop. */
+/** Size of one read of an iterator: large, because each read waits for an iteration of the event loop. */
 export const ROW_BYTES_DEFAULT: number = 256 * 1024;
 
 export interface RowSource {

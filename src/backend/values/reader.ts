@@ -11,7 +11,7 @@
  * - A batch is the extents that are read in one go, as long as there has been no miss.
  * - After the first miss, the remaining extents are read in waves. The disk works on all misses of a wave at once.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 
 import type { ValueRead } from "../backend.ts";
 import { corruption } from "../record.ts";
@@ -86,7 +86,7 @@ export class ValueReader {
     while (progress.done < reads.length && !progress.hasMissed) {
       this.#readBatch(reads, progress, files);
       if (performance.now() < yieldAtMs) continue;
-      await nextTurn();
+      await nextIteration();
       yieldAtMs = performance.now() + SLICE_MS;
     }
     if (progress.done === reads.length) return;
@@ -142,14 +142,14 @@ export class ValueReader {
   }
 
   /**
-   * Completes the reads that missed the page cache. They are tried again after a turn of the event loop, because a fast disk
-   * answers within a busy turn, which saves the trip to the pool.
+   * Completes the reads that missed the page cache. They are tried again after an iteration of the event loop, because a fast
+   * disk answers within a busy iteration, which saves the trip to the pool.
    */
   async #finishMissed(missed: readonly Extent[]): Promise<void> {
     // The files are held open, because they may be rewritten meanwhile.
     const holds = missed.map(({ place }) => place.file.hold());
     try {
-      await nextTurn();
+      await nextIteration();
       const slow = missed.filter((extent) => !this.#finishIfCached(extent));
       const results = await Promise.allSettled(slow.map((extent) => this.#readInPool(extent)));
       for (const result of results) if (result.status === "rejected") throw result.reason;

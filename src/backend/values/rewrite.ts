@@ -18,7 +18,7 @@ import { isLarge, summarize, summaryOf } from "./summary.ts";
 import { ValueView } from "./view.ts";
 import type { ValueWriter } from "./writer.ts";
 
-/** Rows that are read or converted in one turn of the event loop. */
+/** Rows that are read or converted in one iteration of the event loop. */
 const SLICE_ROWS = 1_000;
 
 /** The components of a store. `records` is LevelDB. */

@@ -114,7 +114,7 @@ export class ArchiveAgent {
     for (let failures = 0; !signal.aborted; failures++) {
       const began = time.now();
       // Tells the liveness check that this loop still runs.
-      state.progress.onTurn();
+      state.progress.onLoopPass();
       try {
         // A session returns the member that it has left. The next member is then tried without a pause, so that few entries are
         // written before that member reports their times.
@@ -245,7 +245,7 @@ export class ArchiveAgent {
     for (;;) {
       const next = await Promise.race([nextBatch, nextTick]);
       signal.throwIfAborted();
-      state.progress.onTurn();
+      state.progress.onLoopPass();
       if (next === null) {
         if (watch.silentMs > PING_MS_MAX) throw noContactError(reader.endpoint);
         if (upkeep.hasLostLogOf(writer)) {
@@ -447,7 +447,7 @@ export class ArchiveAgent {
         signal.throwIfAborted();
         this.#onFailure("store", thrown);
         this.#acknowledge();
-        state.progress.onTurn();
+        state.progress.onLoopPass();
       }
       await sleep(time, backoffMs(BACKOFF, failures + 1), signal);
     }

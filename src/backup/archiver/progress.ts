@@ -28,7 +28,7 @@ export class Progress {
   }
 
   /** Records that the loop that reads the log is still running. The loop calls this in each iteration, also after a failure. */
-  onTurn(): void {
+  onLoopPass(): void {
     this.#loopRanAtMs = this.#clock.now();
   }
 

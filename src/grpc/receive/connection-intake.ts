@@ -25,7 +25,7 @@ import type { Caller } from "../../base/fair-queue.ts";
 import type { MemoryAccount, Waiter } from "../../base/memory-account.ts";
 import type { NumberMap } from "../../base/number-map.ts";
 import { ConnectionShare } from "../connection-share.ts";
-import type { Engine, TurnEndListener } from "../engine.ts";
+import type { Engine, IterationEndListener } from "../engine.ts";
 import { ConnectionError, ErrorCode } from "../frame.ts";
 import {
   ASSURED_CALLS_BYTES,
@@ -57,7 +57,7 @@ const RAISE_LEEWAY = 1.25;
 /** Admitted messages give up their room when their connection has been silent for this time. */
 const STALL_MS = 1_000;
 
-export class ConnectionIntake implements TurnEndListener {
+export class ConnectionIntake implements IterationEndListener {
   readonly caller: Caller;
   /** The connection's part of the account `calls`. */
   readonly share: ConnectionShare;
@@ -89,7 +89,7 @@ export class ConnectionIntake implements TurnEndListener {
   /** Whether admitted messages have stalled, and the client has yet to show that it still runs. It gets no room until then. */
   #seemsPaused = false;
   #waitingCount = 0;
-  #isTurnEndScheduled = false;
+  #isIterationEndScheduled = false;
   /** The accounts in whose queues the connection waits. */
   #awaited: readonly MemoryAccount[] = [];
 
@@ -142,7 +142,7 @@ export class ConnectionIntake implements TurnEndListener {
     if (this.#unacknowledgedSettings > 0 || !this.#seemsPaused) return;
     this.#seemsPaused = false;
     this.#checkData(this.#engine.clock.now());
-    this.#scheduleTurnEnd();
+    this.#scheduleIterationEnd();
   }
 
   /** Counts received DATA. The connection's window is always returned, because a renewal may be behind a large request. */
@@ -216,7 +216,7 @@ export class ConnectionIntake implements TurnEndListener {
   }
 
   #endAdmission(stream: Stream): void {
-    if (this.#admitted.delete(stream) && this.isWaiting) this.#scheduleTurnEnd();
+    if (this.#admitted.delete(stream) && this.isWaiting) this.#scheduleIterationEnd();
   }
 
   /** Makes a call wait whose request has arrived. `StreamConsumer.onTurn` begins it. */
@@ -229,24 +229,24 @@ export class ConnectionIntake implements TurnEndListener {
     stream.keptBytes += bytes;
     const lane = laneOf(stream);
     lane.add(bytes);
-    if (bytes < 0 && lane.isWaiting) this.#scheduleTurnEnd();
+    if (bytes < 0 && lane.isWaiting) this.#scheduleIterationEnd();
   }
 
   #setNeed(stream: Stream, need: Need | null): void {
     if (need === stream.need) return;
     this.#waitingCount += Number(need !== null) - Number(stream.need !== null);
     laneOf(stream).setNeed(stream, need);
-    if (this.#waitingCount > 0) this.#scheduleTurnEnd();
+    if (this.#waitingCount > 0) this.#scheduleIterationEnd();
     if (this.#waitingCount >= CLOSE_AT_WAITING) this.lowerWindows(0);
   }
 
-  #scheduleTurnEnd(): void {
-    if (!this.#isTurnEndScheduled) this.#engine.defer(this);
-    this.#isTurnEndScheduled = true;
+  #scheduleIterationEnd(): void {
+    if (!this.#isIterationEndScheduled) this.#engine.defer(this);
+    this.#isIterationEndScheduled = true;
   }
 
-  onTurnEnd(): void {
-    this.#isTurnEndScheduled = false;
+  onIterationEnd(): void {
+    this.#isIterationEndScheduled = false;
     this.#serveLanes(/* turnIn */ null);
   }
 

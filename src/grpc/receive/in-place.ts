@@ -12,21 +12,24 @@ import { PlainSocket } from "../plain-socket.ts";
 /** Size of one read from the kernel. */
 const READ_BYTES = 64 * 1024;
 /**
- * After large requests were read for this long in one event-loop turn, their connections wait for the next turn. Otherwise a
- * single turn could read up to 2 MiB from each connection, and pause everything else.
+ * After large requests were read for this long in one event-loop iteration, their connections wait for the next iteration.
+ * Otherwise a single iteration could read up to 2 MiB from each connection, and pause everything else.
  */
 const SLICE_MS = 4;
 const sharedBuffer: Buffer = Buffer.allocUnsafeSlow(READ_BYTES);
 /** Node decrypts one TLS record at a time, which has at most 16 KiB. From this size on, a record counts as a large read. */
 const LARGE_RECORD_BYTES = 4 * 1024;
-/** The time of the first large read in this turn; 0 if there was none. Without TLS, a large read is one that fills the buffer. */
+/**
+ * The time of the first large read in this iteration; 0 if there was none. Without TLS, a large read is one that fills the
+ * buffer.
+ */
 let largeSinceMs = 0;
 /** The version of Node whose private symbols `decryptInPlace` was tested with. A later version may give them another meaning. */
 const KNOWN_NODE = "26.";
 
 /**
  * Passes on a read of `size` bytes. Returns false, which makes Node stop reading `socket`, if large reads have used up this
- * turn's slice. The socket then resumes in the next turn.
+ * iteration's slice. The socket then resumes in the next iteration.
  */
 function deliver(
   socket: Socket,
@@ -85,7 +88,7 @@ export function readInPlace(socket: Duplex, onBytes: (chunk: Buffer) => void): S
 /**
  * Like `readInPlace`, but for a TLS socket, which is not replaced. The caller must also listen for "data". Bytes that the socket
  * has already buffered arrive that way, and so do all bytes if this version of Node is not supported. Without
- * `mayPause`, the socket never waits for the next turn.
+ * `mayPause`, the socket never waits for the next iteration.
  */
 export function decryptInPlace(
   socket: TLSSocket,

@@ -53,7 +53,7 @@ export class Backlog {
 
   /**
    * If the backlog has drained, runs the waiting callbacks until it is full again. The callbacks belong to services, so calling
-   * this from a service could reenter that service. The connection calls it at the end of the event loop's turn.
+   * this from a service could reenter that service. The connection calls it at the end of the event loop's iteration.
    */
   resumeWaiting(): void {
     if (!this.hasDrained) return;

@@ -1,7 +1,7 @@
 /**
  * The sending side of one HTTP/2 connection of the gRPC server. Streams write their frames into `output`, which is given to the
- * socket ("pushed") at the end of the event-loop turn. "Turn" always means an event-loop turn here. The `Engine`, which all
- * connections share, makes the calls at the end of a turn.
+ * socket ("pushed") at the end of the event-loop iteration. The `Engine`, which all connections share, makes the calls at the
+ * end of an iteration.
  *
  * A stream is "blocked" if it has more to send than flow control or the socket allows now. It keeps the rest in its own queue,
  * and `pump` later serves the blocked streams round-robin. A large reply, whose parts are produced only when they can be sent,
@@ -9,8 +9,8 @@
  *
  * Three limits keep a busy stream or connection from delaying the others:
  * - `QUANTUM_BYTES`: after one blocked stream has written this much, `pump` moves on to the next stream.
- * - `PUMP_BYTES`: after all blocked streams together have written this much, `pump` waits for a later turn.
- * - `TURN_BYTES`: after the connection has pushed this much in one turn, all its streams wait for the next turn.
+ * - `PUMP_BYTES`: after all blocked streams together have written this much, `pump` waits for a later iteration.
+ * - `ITERATION_BYTES`: after the connection has pushed this much in one iteration, all its streams wait for the next iteration.
  */
 import type { Socket } from "node:net";
 import type { Caller } from "../../base/fair-queue.ts";
@@ -18,7 +18,7 @@ import type { PingPolicy } from "../abuse.ts";
 import { Backlog } from "./backlog.ts";
 import { ByteCallbacks } from "./byte-callbacks.ts";
 import { writePing } from "./control-frames.ts";
-import type { TurnEndListener, Engine, Flushable, DelayedFlush } from "../engine.ts";
+import type { IterationEndListener, Engine, Flushable, DelayedFlush } from "../engine.ts";
 import {
   ConnectionError,
   DEFAULT_WINDOW_BYTES,
@@ -50,22 +50,23 @@ const LEAD_BYTES = 2_097_152;
  * services that produce them might give up.
  */
 const LEAD_MS = 100;
-/** Bytes that one connection may push in a turn. */
-const TURN_BYTES = 1_835_008;
+/** Bytes that one connection may push in an iteration. */
+const ITERATION_BYTES = 1_835_008;
 /**
- * Bytes that `pump` may send before it waits for the next turn. Large replies are read and encoded while they are sent, which
- * makes turns long. That would delay other requests: a put, for example, needs several turns, and would wait in each of them.
+ * Bytes that `pump` may send before it waits for the next iteration. Large replies are read and encoded while they are sent,
+ * which makes iterations long. That would delay other requests: a put, for example, needs several iterations, and would wait in
+ * each of them.
  */
 const PUMP_BYTES = 262_144;
 const FLUSH_PUMP_BYTES = 2 * PUMP_BYTES;
-/** Output beyond this size is pushed before the turn ends. Each push wakes the client, so this is more than `PUMP_BYTES`. */
+/** Output beyond this size is pushed before the iteration ends. Each push wakes the client, so this is more than `PUMP_BYTES`. */
 const PUSH_BYTES = 393_216;
 /** The payload of the PINGs by which grpc-go sizes its windows (`bdpPing` in its bdp_estimator.go). */
 const WINDOW_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
 /** Upper limit of `updateCredit`. */
 const UPDATE_CREDIT_MAX = 1_000_000;
 
-export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, TurnEndListener {
+export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, IterationEndListener {
   readonly unsent: UnsentShare;
   /** Counts the queued bytes of unary replies. */
   readonly replies: Backlog;
@@ -74,7 +75,10 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   readonly output: OutputBuffer = new OutputBuffer();
   sendWindow: number = DEFAULT_WINDOW_BYTES;
   frameBytesMax: number = FRAME_PAYLOAD_BYTES_MAX;
-  /** Whether streams must stop writing: the socket's queue is full, or the connection has pushed `TURN_BYTES` in this turn. */
+  /**
+   * Whether streams must stop writing: the socket's queue is full, or the connection has pushed `ITERATION_BYTES` in this
+   * iteration.
+   */
   congested = false;
   /** How many more WINDOW_UPDATEs the client may send before they count as abuse. Each frame sent to it allows one more. */
   updateCredit = 0;
@@ -96,7 +100,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   /** Whether a `WINDOW_PING` is not answered yet. */
   #owesPong = false;
   #isPongScheduled = false;
-  #isTurnEndScheduled = false;
+  #isIterationEndScheduled = false;
   /** Total bytes of window that the client has granted to the connection. */
   #grantedBytes: number = DEFAULT_WINDOW_BYTES;
   /** Total bytes given to the socket. */
@@ -109,12 +113,18 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   #couldSendData = true;
   /** Callbacks of `onSent`. Each waits until the socket has sent everything up to a value of `#pushedBytes`. */
   readonly #sentCallbacks = new ByteCallbacks();
-  /** Bytes given to the socket in this turn. The clock is read once a turn, so its time, `#turnMs`, identifies the turn. */
-  #turnBytes = 0;
-  #turnMs = 0;
-  /** Whether the callback is scheduled that ends a pause in the next turn. The pause itself is `congested`: see `#maybePause`. */
+  /**
+   * Bytes given to the socket in this iteration. The clock is read once per iteration, so its time, `#iterationMs`, identifies
+   * the iteration.
+   */
+  #iterationBytes = 0;
+  #iterationMs = 0;
+  /**
+   * Whether the callback is scheduled that ends a pause in the next iteration. The pause itself is `congested`: see
+   * `#maybePause`.
+   */
   #isResumeScheduled = false;
-  /** What is left of `PUMP_BYTES`. Once it is used up, `#pumpAgain` refills it in a later turn. */
+  /** What is left of `PUMP_BYTES`. Once it is used up, `#pumpAgain` refills it in a later iteration. */
   #pumpBytesLeft = PUMP_BYTES;
   #closed = false;
   #endAfterFlush = false;
@@ -136,7 +146,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     });
   }
 
-  /** Flushes at the end of the turn. Call this after a write into `output`. */
+  /** Flushes at the end of the iteration. Call this after a write into `output`. */
   scheduleFlush(): void {
     if (this.#isFlushScheduled || this.#closed) return;
     this.#isFlushScheduled = true;
@@ -174,7 +184,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     this.#owesPong = false;
   }
 
-  /** Called by the engine at the end of a turn in which `scheduleFlush` was called. */
+  /** Called by the engine at the end of an iteration in which `scheduleFlush` was called. */
   flush(): void {
     this.#isFlushScheduled = false;
     if (this.#closed) return;
@@ -338,19 +348,23 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
 
   /**
    * Called when the streams' queues have grown, or shrunk if `bytes` is negative. Services stop producing data while `replies` or
-   * `messages` counts too many bytes. Once that backlog has drained, `onTurnEnd` lets them continue.
+   * `messages` counts too many bytes. Once that backlog has drained, `onIterationEnd` lets them continue.
    */
   onQueued(bytes: number): void {
-    // `flush` closes the connection if far too much is queued. It runs at the end of the turn, outside any call of a service.
+    // `flush` closes the connection if far too much is queued. It runs at the end of the iteration, outside any call of a
+    // service.
     if (bytes > 0) this.scheduleFlush();
-    else if (!this.#isTurnEndScheduled && (this.replies.hasDrained || this.messages.hasDrained)) {
-      this.#isTurnEndScheduled = true;
+    else if (
+      !this.#isIterationEndScheduled &&
+      (this.replies.hasDrained || this.messages.hasDrained)
+    ) {
+      this.#isIterationEndScheduled = true;
       this.#engine.defer(this);
     }
   }
 
-  onTurnEnd(): void {
-    this.#isTurnEndScheduled = false;
+  onIterationEnd(): void {
+    this.#isIterationEndScheduled = false;
     if (this.#closed) return;
     this.replies.resumeWaiting();
     this.messages.resumeWaiting();
@@ -408,19 +422,19 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     if (!this.congested) this.#maybePause(bytes);
   }
 
-  /** Pauses after `TURN_BYTES`. Otherwise a client that reads fast would delay all others until it has its whole reply. */
+  /** Pauses after `ITERATION_BYTES`. Otherwise a client that reads fast would delay all others until it has its whole reply. */
   #maybePause(bytes: number): void {
     const now = this.#engine.clock.now();
-    if (now !== this.#turnMs) this.#turnBytes = 0;
-    this.#turnMs = now;
-    this.#turnBytes += bytes;
-    if (this.#turnBytes <= TURN_BYTES) return;
+    if (now !== this.#iterationMs) this.#iterationBytes = 0;
+    this.#iterationMs = now;
+    this.#iterationBytes += bytes;
+    if (this.#iterationBytes <= ITERATION_BYTES) return;
     this.congested = true;
     if (this.#isResumeScheduled) return;
     this.#isResumeScheduled = true;
     setImmediate(() => {
       this.#isResumeScheduled = false;
-      this.#turnBytes = 0;
+      this.#iterationBytes = 0;
       this.congested = this.#socket.writableLength > SOCKET_QUEUE_BYTES;
       if (!this.congested) this.scheduleFlush();
     });

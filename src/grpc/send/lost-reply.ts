@@ -1,4 +1,4 @@
-/** The statuses of a call that gives way to others, or whose reply cannot be sent completely. */
+/** The statuses of a call that is evicted to make room for others, or whose reply cannot be sent completely. */
 import { type Failure, Status, type UnaryCall } from "../service.ts";
 
 /**

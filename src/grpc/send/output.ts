@@ -1,12 +1,12 @@
 /**
- * Collects what a connection sends at the end of the event-loop turn. Frames are written into pooled buffers, called segments. So
- * all replies of a turn take one write and need no buffers of their own. Large payloads are not copied into a segment. The output
- * is therefore a list of pieces: ranges of segments, and those payloads between them.
+ * Collects what a connection sends at the end of the event-loop iteration. Frames are written into pooled buffers, called
+ * segments. So all replies of an iteration take one write and need no buffers of their own. Large payloads are not copied into a
+ * segment. The output is therefore a list of pieces: ranges of segments, and those payloads between them.
  */
 import type { Socket } from "node:net";
 import { PlainSocket } from "../plain-socket.ts";
 
-/** Holds a full frame, and usually all replies of a turn to one of many connections. */
+/** Holds a full frame, and usually all replies of an iteration to one of many connections. */
 const SEGMENT_BYTES = 32_768;
 /** The most free segments that the pool keeps, which is 16 MiB. All connections share the pool. */
 const POOL_SEGMENTS_MAX = 512;

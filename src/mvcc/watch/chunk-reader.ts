@@ -14,7 +14,7 @@ import type { Watcher } from "./watcher.ts";
 export interface Origin {
   readonly history: History;
   readonly revision: number;
-  readonly standIn: Watcher;
+  readonly representative: Watcher;
 }
 
 /**
@@ -57,11 +57,11 @@ export class ChunkReader {
   }
 
   async #build(origin: Origin, chunk: Chunk, check: () => void): Promise<Uint8Array> {
-    const { history, revision, standIn } = origin;
+    const { history, revision, representative } = origin;
     const isWanted = (change: Change<EventRecord>): boolean =>
       change.sub >= chunk.firstSub &&
-      standIn.overlaps({ lowest: change.key, highest: change.key }) &&
-      standIn.wants(change);
+      representative.overlaps({ lowest: change.key, highest: change.key }) &&
+      representative.wants(change);
     const fields = Buffer.allocUnsafe(chunk.bytes);
     let at = 0;
     for (let sub: number | undefined = chunk.sliceSub; at < chunk.bytes;) {
@@ -73,18 +73,18 @@ export class ChunkReader {
       const events = slice.changes.filter(isWanted).map((change) => new WatchEvent(change));
       for (const [index, event] of events.entries()) {
         if (at === chunk.bytes) break;
-        if (standIn.prevKv && !event.findPrevious(history)) {
+        if (representative.prevKv && !event.findPrevious(history)) {
           // No record may wait in `#memory` during a read that can fail.
           await this.#memory.read(history, revision);
           check();
           await WatchEvent.loadPrevious(history, events, index, isWanted);
           check();
         }
-        if (at + fieldBytes({ length: event.sizeWith(standIn.prevKv) }) > chunk.bytes) {
+        if (at + fieldBytes({ length: event.sizeWith(representative.prevKv) }) > chunk.bytes) {
           await this.#memory.read(history, revision);
           throw new ChunkLost();
         }
-        at = encodeField(fields, at, event, standIn.prevKv, this.#memory);
+        at = encodeField(fields, at, event, representative.prevKv, this.#memory);
       }
       await this.#memory.read(history, revision);
       sub = slice.nextSub;

@@ -1,7 +1,7 @@
-/** Limits the responses that one turn of the event loop delivers to watchers, to a few milliseconds of work. */
+/** Limits the responses that one iteration of the event loop delivers to watchers, to a few milliseconds of work. */
 import type { Scheduler } from "../scheduler.ts";
 
-export const TURN_BYTES: number = 4 * 1024 * 1024;
+export const ITERATION_BYTES: number = 4 * 1024 * 1024;
 /** Apart from their bytes, a response and an event take about as long as sending this many bytes. */
 const RESPONSE_BYTES = 2_048;
 const EVENT_BYTES = 64;
@@ -10,7 +10,7 @@ export class DeliveryBudget {
   #spentBytes = 0;
 
   get isUsedUp(): boolean {
-    return this.#spentBytes >= TURN_BYTES;
+    return this.#spentBytes >= ITERATION_BYTES;
   }
 
   /** Counts one response. */
@@ -18,7 +18,7 @@ export class DeliveryBudget {
     this.#spentBytes += RESPONSE_BYTES + events * EVENT_BYTES + bytes;
   }
 
-  /** Waits for the next turn, which has a full budget. */
+  /** Waits for the next iteration, which has a full budget. */
   async renew(scheduler: Scheduler): Promise<void> {
     await scheduler.turn();
     this.#spentBytes = 0;

@@ -91,9 +91,9 @@ export class LargeRevisions {
     const history = this.#options.history();
     const hold = history.hold(revision);
     let openCount = 0;
-    const open = (standIn: Watcher): PackedEvents => {
+    const open = (representative: Watcher): PackedEvents => {
       openCount++;
-      return this.#open({ history, revision, standIn }, () => {
+      return this.#open({ history, revision, representative }, () => {
         if (--openCount === 0) hold.release();
       });
     };

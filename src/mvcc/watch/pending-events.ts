@@ -1,8 +1,9 @@
 /**
- * Holds the events of synced watchers from the write until their delivery. That is usually at the end of the same turn of the
- * event loop, with two exceptions:
+ * Holds the events of synced watchers from the write until their delivery. That is usually at the end of the same iteration of
+ * the event loop, with two exceptions:
  *
- * - One turn delivers only so much (`DeliveryBudget`). The other watchers follow in the next turns, with any further events.
+ * - One iteration delivers only so much (`DeliveryBudget`). The other watchers follow in the next iterations, with any further
+ *   events.
  * - A key or range with very many watchers is a crowd. A crowd rests after each delivery. Its clients then get fewer and larger
  *   responses, which cost them less time. Crowds have their own budget, so no other watcher waits for them.
  */
@@ -22,8 +23,8 @@ const REST_MS_PER_RESPONSE = 0.005;
 const REST_MS_MAX = 100;
 /** The most pending events of all watchers of a key together. Each takes a pointer. */
 const EVENTS_MAX = 2_000_000;
-/** After this many visits to watchers in one turn, each further change keeps only `KEPT_WATCHERS` of its watchers synced. */
-const TURN_VISITS = 1_000_000;
+/** After this many visits to watchers in one iteration, each further change keeps only `KEPT_WATCHERS` of its watchers synced. */
+const ITERATION_VISITS = 1_000_000;
 const KEPT_WATCHERS = 64;
 /** Finding and visiting a set counts as this many visits to a watcher. */
 const VISITS_PER_SET = 16;
@@ -54,7 +55,7 @@ export class PendingEvents {
   /** Covers all pending events, because a watcher that falls behind reads them again from the history. */
   #hold: Hold | null = null;
   /** The calls of `flush` that are scheduled. */
-  readonly #wakeUps = new Set<"nextTurn" | "afterRest">();
+  readonly #wakeUps = new Set<"nextIteration" | "afterRest">();
   /** The visits since the last `flush`. */
   #visits = 0;
 
@@ -85,7 +86,8 @@ export class PendingEvents {
       for (const watcher of this.#fallingBehind.splice(0))
         this.#options.fallBehind(watcher, change.main);
     this.#visits += watcherCount + sets.length * VISITS_PER_SET;
-    if (this.#visits > TURN_VISITS && watcherCount > KEPT_WATCHERS) this.#shed(sets, change.main);
+    if (this.#visits > ITERATION_VISITS && watcherCount > KEPT_WATCHERS)
+      this.#shed(sets, change.main);
   }
 
   /**
@@ -132,16 +134,16 @@ export class PendingEvents {
       : event.plain(this.#memory);
   }
 
-  /** Delivers one turn's worth of responses, and schedules the rest. */
+  /** Delivers one iteration's worth of responses, and schedules the rest. */
   flush(): void {
     this.#visits = 0;
     this.#readPrevious();
     this.#deliverFirst(this.#withPending);
     if (this.#crowds.size > 0) this.#collectRested();
-    // A turn may have several calls, but crowds get only one budget in it.
-    if (!this.#wakeUps.has("nextTurn")) this.#deliverFirst(this.#rested);
+    // An iteration may have several calls, but crowds get only one budget in it.
+    if (!this.#wakeUps.has("nextIteration")) this.#deliverFirst(this.#rested);
     const isDelivered = this.#withPending.length === 0 && this.#rested.length === 0;
-    if (!isDelivered) this.#wake("nextTurn");
+    if (!isDelivered) this.#wake("nextIteration");
     if (isDelivered && this.#crowds.size === 0) this.#memory.reset();
     // Under a steady load, some events are always pending. They keep the old memory until they are delivered.
     else if (!this.#memory.hasRoom(0)) this.#memory = new EventMemory();
@@ -214,7 +216,7 @@ export class PendingEvents {
     if (nextRestEndMs < Infinity) this.#wake("afterRest", nextRestEndMs - now);
   }
 
-  #wake(when: "nextTurn" | "afterRest", restMs: number = 0): void {
+  #wake(when: "nextIteration" | "afterRest", restMs: number = 0): void {
     if (this.#wakeUps.has(when)) return;
     this.#wakeUps.add(when);
     const { scheduler, onFatal } = this.#options;
@@ -222,7 +224,9 @@ export class PendingEvents {
       this.#wakeUps.delete(when);
       this.flush();
     };
-    (when === "nextTurn" ? scheduler.turn() : scheduler.sleep(restMs)).then(wake).catch(onFatal);
+    (when === "nextIteration" ? scheduler.turn() : scheduler.sleep(restMs))
+      .then(wake)
+      .catch(onFatal);
   }
 
   /** Reads the prev_kv records that pending events still lack. If a read would wait for the disk, their watchers fall behind. */

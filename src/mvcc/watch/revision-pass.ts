@@ -8,7 +8,10 @@ import { WatchEvent } from "./watch-event.ts";
 import { Watcher } from "./watcher.ts";
 import { STEP_SETS, WatcherGroup } from "./watcher-group.ts";
 
-/** A step, which is the work of one turn, ends once it has added this many events to responses, or this many bytes. */
+/**
+ * A step, which is the work of one iteration of the event loop, ends once it has added this many events to responses, or this
+ * many bytes.
+ */
 const STEP_EVENTS = 2_048;
 const STEP_BYTES = 1024 * 1024;
 
@@ -23,17 +26,17 @@ export interface PassOptions {
   readonly scheduler: Scheduler;
   readonly memory: EventMemory;
   readonly revision: number;
-  /** Returns an empty response for the events that `standIn` wants. */
-  readonly open: (standIn: Watcher) => PackedEvents;
+  /** Returns an empty response for the events that `representative` wants. */
+  readonly open: (representative: Watcher) => PackedEvents;
   /** Whether the pass must end, because it has no watchers left or the history was replaced. */
   readonly mustGiveUp: () => boolean;
 }
 
 export class RevisionPass {
   readonly #options: PassOptions;
-  /** Has a stand-in for the watchers of each response, so that it does not matter which of them are canceled meanwhile. */
+  /** Has a representative for the watchers of each response, so that it does not matter which of them are canceled meanwhile. */
   readonly #group = new WatcherGroup();
-  readonly #byStandIn = new Map<Watcher, SharedResponse>();
+  readonly #byRepresentative = new Map<Watcher, SharedResponse>();
   readonly #byRequest = new Map<string, SharedResponse>();
   /** The sets that this step has visited, even if their watchers filter the events. */
   #visitedSets = 0;
@@ -54,11 +57,14 @@ export class RevisionPass {
     const shared = this.#byRequest.get(request);
     shared?.watchers.push(watcher);
     if (shared !== undefined) return;
-    const standIn = new Watcher(watcher.stream, watcher.id, { ...watcher.requestFrom(0), prevKv });
-    const response = { watchers: [watcher], events: this.#options.open(standIn) };
+    const representative = new Watcher(watcher.stream, watcher.id, {
+      ...watcher.requestFrom(0),
+      prevKv,
+    });
+    const response = { watchers: [watcher], events: this.#options.open(representative) };
     this.#byRequest.set(request, response);
-    this.#byStandIn.set(standIn, response);
-    this.#group.add(standIn);
+    this.#byRepresentative.set(representative, response);
+    this.#group.add(representative);
   }
 
   /** Builds the responses. They are incomplete if `mustGiveUp` returns true afterward. */
@@ -86,8 +92,8 @@ export class RevisionPass {
     this.#visitedSets = 0;
     for (const event of events) {
       if (added >= STEP_EVENTS || bytes >= STEP_BYTES || this.#visitedSets >= STEP_SETS) break;
-      const standIns = this.#standInsOf(event.change);
-      if (standIns.some(wantsPrevious) && !event.findPrevious(history)) {
+      const representatives = this.#representativesOf(event.change);
+      if (representatives.some(wantsPrevious) && !event.findPrevious(history)) {
         if (taken > 0) break;
         await WatchEvent.loadPrevious(
           history,
@@ -95,27 +101,30 @@ export class RevisionPass {
           0,
           (change) =>
             change === event.change ||
-            (this.#visitedSets < STEP_SETS && this.#standInsOf(change).some(wantsPrevious)),
+            (this.#visitedSets < STEP_SETS && this.#representativesOf(change).some(wantsPrevious)),
         );
         return;
       }
-      for (const standIn of standIns)
-        this.#byStandIn.get(standIn)?.events.add(event, sliceSub, standIn.prevKv, memory);
-      added += standIns.length;
-      if (standIns.length > 0) bytes += standIns.length * event.size;
+      for (const representative of representatives)
+        this.#byRepresentative
+          .get(representative)
+          ?.events.add(event, sliceSub, representative.prevKv, memory);
+      added += representatives.length;
+      if (representatives.length > 0) bytes += representatives.length * event.size;
       taken++;
     }
     events.splice(0, taken);
     await memory.read(history, revision);
   }
 
-  #standInsOf(change: Change<EventRecord>): readonly Watcher[] {
-    const standIns: Watcher[] = [];
+  #representativesOf(change: Change<EventRecord>): readonly Watcher[] {
+    const representatives: Watcher[] = [];
     const sets = this.#group.setsOf(change.key);
     this.#visitedSets += sets.length;
     for (const { watchers } of sets)
-      for (const standIn of watchers) if (standIn.wants(change)) standIns.push(standIn);
-    return standIns;
+      for (const representative of watchers)
+        if (representative.wants(change)) representatives.push(representative);
+    return representatives;
   }
 }
 

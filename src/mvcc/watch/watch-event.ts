@@ -79,7 +79,8 @@ export class WatchEvent {
 
   /**
    * Returns the event with prev_kv for a change that was just written. Returns null if the lookup of the previous record has to
-   * wait for the disk, or if that record is in a value file and `memory` has no room to read it in this turn of the event loop.
+   * wait for the disk, or if that record is in a value file and `memory` has no room to read it in this iteration of the event
+   * loop.
    */
   withPreviousNow(history: History, memory: EventMemory): Uint8Array | null {
     if (this.#withPrevious !== null) return this.#withPrevious;

@@ -2,10 +2,10 @@
  * Delivers the changes of the store to watchers. Each watcher belongs to a stream, which is one Watch call of a client. The
  * stream's sink queues the responses, and several streams can share one connection. watcher.ts describes the fields of both.
  *
- * A watcher is synced or unsynced. A synced one gets its events from the write path, in the same turn of the event loop as the
- * write. An unsynced one reads the history in slices, and becomes synced in the turn in which it reaches the newest revision,
- * so that it misses and repeats nothing. A synced watcher becomes unsynced if its stream has too much unsent data or an event
- * has to wait for the disk. It then reads its undelivered events from the history, so no queue grows beyond the limit of a
+ * A watcher is synced or unsynced. A synced one gets its events from the write path, in the same iteration of the event loop as
+ * the write. An unsynced one reads the history in slices, and becomes synced in the iteration in which it reaches the newest
+ * revision, so that it misses and repeats nothing. A synced watcher becomes unsynced if its stream has too much unsent data or an
+ * event has to wait for the disk. It then reads its undelivered events from the history, so no queue grows beyond the limit of a
  * stream.
  *
  * The events of a synced watcher are pending until `flush` delivers them in one response (pending-events.ts).
@@ -327,8 +327,8 @@ export class WatchStore {
   }
 
   /**
-   * Called by the write path after each entry that changed the key space, in the same turn. `changes` are in order. If the entry
-   * has deleted further keys, `unlisted` encloses them, and their watchers read the revision from the history.
+   * Called by the write path after each entry that changed the key space, in the same iteration. `changes` are in order. If the
+   * entry has deleted further keys, `unlisted` encloses them, and their watchers read the revision from the history.
    */
   onChanges(revision: number, changes: readonly Change[], unlisted: KeySpan | null = null): void {
     assert(revision > this.#revision, "revisions ascend");
@@ -350,7 +350,7 @@ export class WatchStore {
     }
   }
 
-  /** Called at the end of each turn. Delivers each watcher's pending events in one response, or schedules that. */
+  /** Called at the end of each cycle. Delivers each watcher's pending events in one response, or schedules that. */
   flush(): void {
     this.#pending.flush();
   }

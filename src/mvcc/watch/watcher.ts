@@ -1,7 +1,7 @@
 /**
  * Declares watchers, the streams to which they belong, and their responses. A synced watcher gets its events from the write path,
- * and they are pending until the end of that turn of the event loop. An unsynced watcher is behind, and reads its events from the
- * history.
+ * and they are pending until the end of that iteration of the event loop. An unsynced watcher is behind, and reads its events
+ * from the history.
  */
 import type { Key } from "../../base/bytes.ts";
 import type { Change, EventRecord, KeySpan } from "../change.ts";
@@ -57,7 +57,7 @@ export interface WatchSink {
   deliver(response: WatchResponseContent): void;
   /** Size of the responses that the transport has not sent yet. */
   readonly queuedBytes: number;
-  /** Calls back once, in a later turn of the event loop, when `queuedBytes` has fallen to half of `limitBytes`. */
+  /** Calls back once, in a later iteration of the event loop, when `queuedBytes` has fallen to half of `limitBytes`. */
   onDrained(limitBytes: number, callback: () => void): void;
   /** Size of the unsent data in all streams of the connection, including this one. */
   readonly connectionQueuedBytes: number;
@@ -65,7 +65,7 @@ export interface WatchSink {
   readonly hasBackpressure: boolean;
   /** The largest response for which the member has memory now. Absent, like `onRoom`, if there is never a limit. */
   readonly roomBytes?: number;
-  /** Calls back once, in a later turn of the event loop, when `roomBytes` has reached `bytes`. */
+  /** Calls back once, in a later iteration of the event loop, when `roomBytes` has reached `bytes`. */
   onRoom?(bytes: number, callback: () => void): void;
   /** Only for a forwarded stream: a watcher ends if the `packed` events of one revision take more. */
   readonly packedBytesMax?: number;

@@ -99,7 +99,7 @@ export class Excuses {
       if (answer.ok) this.#unready.delete(at);
       else this.#unready.add(at);
       if (answer.ok) continue;
-      // A busy machine can also impair a member, which may be the leader or a stand-in.
+      // A busy machine can also impair a member, which may be the leader or a forwarding peer.
       if (this.#onset?.member === at) this.#endOnset();
       else this.#addOutage();
     }

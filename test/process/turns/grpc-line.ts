@@ -207,7 +207,7 @@ export class GrpcLine implements Line {
     }
   }
 
-  /** All frames of one turn of the event loop go out together. */
+  /** All frames of one iteration of the event loop go out together. */
   #write(bytes: Buffer): void {
     if (this.#output.push(bytes) === 1) setImmediate(() => this.#flush());
   }

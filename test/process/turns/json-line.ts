@@ -127,7 +127,7 @@ export class JsonLine implements Line {
   #cancel(call: Call): void {
     if (!this.#calls.has(call)) return;
     this.#end(call, LEFT);
-    // Node writes the request only after this turn of the event loop.
+    // Node writes the request only after this iteration of the event loop.
     setImmediate(() => call.request.destroy());
   }
 

@@ -86,7 +86,7 @@ export class RequestMemory implements Holder {
     else call.awaitRoom(bytes, take);
   }
 
-  giveWay(): void {
+  evict(): void {
     this.close();
     this.#onOverdue();
   }

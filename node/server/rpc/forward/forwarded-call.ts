@@ -28,7 +28,10 @@ import { withChecksum } from "../../../replica/peer/checksum.ts";
 
 /** The next part of a reply waits while more than this is queued for the peer. */
 const QUEUED_BYTES_MAX = 64 * 1024;
-/** The messages of one turn share a response up to this size, because each response costs the peer more than its bytes do. */
+/**
+ * The messages of one iteration of the event loop share a response up to this size, because each response costs the peer more
+ * than its bytes do.
+ */
 const BATCH_BYTES_MAX = 32 * 1024;
 /** The peer of a forwarded watch holds a whole copy of a revision for each stream. It serves a larger revision itself. */
 export const REVISION_BYTES_MAX: number = 4 * 1024 * 1024;

@@ -1,6 +1,6 @@
 /**
- * Passes the calls of this member's clients to the stand-in, as fast as there is room for their requests and replies. Each call
- * has its own relay: a stream of `Peer.Forward`. `DESIGN.md` has the rules.
+ * Passes the calls of this member's clients to the forwarding peer, as fast as there is room for their requests and replies. Each
+ * call has its own relay: a stream of `Peer.Forward`. `DESIGN.md` has the rules.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { API_ERRORS } from "../../../../src/api/api-errors.ts";
@@ -22,7 +22,9 @@ import { type Move, RelayedStream } from "./relayed-stream.ts";
 import { heldBytesOf, RelayedUnary } from "./relayed-unary.ts";
 
 const DRAIN_POLL_MS = 20;
-/** The responses that wait at the stand-in for more paused streams could fill their lane, and so hold up all other streams. */
+/**
+ * The responses that wait at the forwarding peer for more paused streams could fill their lane, and so hold up all other streams.
+ */
 const LONG_PAUSED_MAX = 4;
 
 export class Forwarder {
@@ -41,7 +43,7 @@ export class Forwarder {
   }
 
   /**
-   * Forwards a unary call. A call that has had to wait, or a read that the stand-in has declined or lost, goes back to
+   * Forwards a unary call. A call that has had to wait, or a read that the forwarding peer has declined or lost, goes back to
    * `dispatch`.
    */
   unary(
@@ -65,7 +67,8 @@ export class Forwarder {
       }
     };
     if (!facts.isRead && !facts.hasWaitedForCancel) {
-      // After a pause of this member, a write and its cancellation arrive together. The stand-in must not get such a write.
+      // After a pause of this member, a write and its cancellation arrive together. The forwarding peer must not get such a
+      // write.
       facts.hasWaitedForCancel = true;
       setImmediate(reroute);
     } else if (call.hasBackpressure) call.onConnectionDrained(reroute);
@@ -73,7 +76,10 @@ export class Forwarder {
     else this.#send(facts, kept, facts.isRead ? reroute : null);
   }
 
-  /** Forwards a stream that cannot move, and so fails if the stand-in does. One that has had to wait goes back to `dispatch`. */
+  /**
+   * Forwards a stream that cannot move, and so fails if the forwarding peer does. One that has had to wait goes back to
+   * `dispatch`.
+   */
   fixedStream(facts: ArrivedCall<StreamCall>, dispatch: () => StreamReceiver): StreamReceiver {
     const { requests, responses } = this.#context.memory;
     const share = new ConnectionShare(responses, facts.call);

@@ -93,7 +93,7 @@ export class HostedCall implements StreamReceiver {
       return this.#reject("this call cannot be forwarded");
     const refusal = reasonToRejectPeer(this.#context, head.handshake);
     if (refusal !== "") return this.#reject(refusal);
-    if (this.#context.admission.isApart(head.handshake.from))
+    if (this.#context.diskIdentity.isApart(head.handshake.from))
       return this.#reject("the two members have different histories");
     const call = new ForwardedCall(this.#carrier, head, this.#context);
     call.wantsChecksums = wantsChecksums;

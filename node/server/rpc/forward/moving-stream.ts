@@ -3,7 +3,7 @@
  * its stream, and gets each response once and in order. The member that stops serving hands over the stream's position: what the
  * next member needs to continue it.
  *
- * detours.ts calls `relocate` regularly while the member has a stand-in. The stream may then change its `Place`:
+ * routing.ts calls `relocate` regularly while the member has a forwarding peer. The stream may then change its `Place`:
  *
  * - Away: "here" -> "peer". This member takes the position, sends it to the peer, and from then on relays the messages.
  * - Back: "peer" -> "recalled" -> "here". This member asks the peer for the position, and continues when it arrives.
@@ -135,7 +135,7 @@ export class MovingStream implements StreamReceiver {
   #wantedPeer(): MemberId | null {
     const { machine, states } = this.#context;
     if (!isForwarded(this.#member, this.#facts) || this.#member.isStandInLost) return null;
-    return machine.store.revision < this.#staysUntilRevision ? null : states.standIn;
+    return machine.store.revision < this.#staysUntilRevision ? null : states.forwardingPeer;
   }
 
   /** Stops serving the stream here, and returns its position. */

@@ -29,7 +29,10 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
   readonly #lane: Lane;
 
   constructor(context: RpcContext, outbound: Outbound, facts: ArrivedCall<Call>, lane: Lane) {
-    this.peer = assertDefined(context.states.standIn, "a member that forwards has a stand-in");
+    this.peer = assertDefined(
+      context.states.forwardingPeer,
+      "a member that forwards has a forwarding peer",
+    );
     this.context = context;
     this.outbound = outbound;
     this.facts = facts;
@@ -56,7 +59,7 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
     this.context.logger.warn({ peer: this.peer }, DAMAGED_MESSAGE);
   }
 
-  /** Called if the call should leave the stand-in, because its client has long stopped reading. */
+  /** Called if the call should leave the forwarding peer, because its client has long stopped reading. */
   onUnread(): void {}
 
   /** Whether the client no longer waits for anything. */
@@ -77,12 +80,13 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
 
   /**
    * Raises the read floor for a response that is about to be passed on. Returns false if the response is itself older than the
-   * call's floor. A stand-in waits for the floor's index, but gets none if this member lacked a quorum when it sent the call.
+   * call's floor. A forwarding peer waits for the floor's index, but gets none if this member lacked a quorum when it sent the
+   * call.
    */
   protected admit(response: Uint8Array, appliedIndex: number): boolean {
     const { floor } = this.context;
     const { spec, row } = this.facts.rpc;
-    // An answer of the leader has the leader's revision, which the stand-in itself may not have reached.
+    // An answer of the leader has the leader's revision, which the forwarding peer itself may not have reached.
     const revision = row.onLeader === undefined ? headerRevisionOf(spec.path, response) : 0;
     floor.raise(appliedIndex, revision);
     return revision === 0 || revision >= floor.inForce(this.facts.floor).revision;

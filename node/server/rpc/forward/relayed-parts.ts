@@ -61,7 +61,7 @@ export class RelayedParts implements Holder, ReplySource {
     this.#passToWaitingClient(null);
   }
 
-  giveWay(): void {
+  evict(): void {
     this.abort(UNREAD);
   }
 

@@ -1,4 +1,4 @@
-/** A client's stream while the stand-in serves it. */
+/** A client's stream while the forwarding peer serves it. */
 import { API_ERRORS } from "../../../../src/api/api-errors.ts";
 import { Lease } from "../../../../src/api/gen/methods.ts";
 import type {
@@ -22,8 +22,8 @@ import type { Trail } from "./trail.ts";
 
 /** The peer's responses wait while more than this is queued for the client. */
 const QUEUED_BYTES_MAX = 256 * 1024;
-/** These errors are about the stand-in, and not about the stream. */
-const STAND_IN_ERRORS: ReadonlySet<string> = new Set([
+/** These errors are about the forwarding peer, and not about the stream. */
+const FORWARDING_PEER_ERRORS: ReadonlySet<string> = new Set([
   API_ERRORS.stopped.text,
   API_ERRORS.timeout.text,
 ]);
@@ -74,7 +74,7 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
     return this.facts.call.readProgress ?? 0;
   }
 
-  giveWay(): void {
+  evict(): void {
     this.facts.call.end(UNREAD.status, UNREAD.text);
   }
 
@@ -140,7 +140,7 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
   }
 
   #end({ status, text }: ForwardEnd): void {
-    if (this.#move !== null && STAND_IN_ERRORS.has(text)) this.#giveBack();
+    if (this.#move !== null && FORWARDING_PEER_ERRORS.has(text)) this.#giveBack();
     else this.facts.call.end(status as Status, text);
   }
 

@@ -1,9 +1,10 @@
 /**
- * A unary call that the stand-in serves. The stand-in may send a header first. It then sends the whole reply, or an error, or the
- * size of a large reply, which follows in parts.
+ * A unary call that the forwarding peer serves. The forwarding peer may send a header first. It then sends the whole reply, or an
+ * error, or the size of a large reply, which follows in parts.
  *
  * A read reserves room for its reply, as it would if this member served it: in its client's connection and, if it is large, in
- * the account `responses`. The size is only estimated, so the stand-in declines a large reply to a read that was taken for short.
+ * the account `responses`. The size is only estimated, so the forwarding peer declines a large reply to a read that was taken for
+ * short.
  */
 import { API_ERRORS } from "../../../../src/api/api-errors.ts";
 import type { ForwardResponse } from "../../../../src/api/gen/peer.ts";

@@ -1,6 +1,6 @@
 /**
- * A trail follows the messages of a stream that the stand-in serves, and so knows where the client is. If the stand-in fails,
- * another member continues the stream from there.
+ * A trail follows the messages of a stream that the forwarding peer serves, and so knows where the client is. If the forwarding
+ * peer fails, another member continues the stream from there.
  */
 import type { StreamPosition } from "../../../../src/api/gen/peer.ts";
 import {
@@ -20,7 +20,7 @@ import { toWatchRequest } from "../handlers/watch.ts";
 export interface Trail {
   /** This member must serve the stream up to this revision before the stream leaves it again. */
   staysUntilRevision: number;
-  /** The revision of an event that this member has applied, and the stand-in has not delivered yet; 0 if none is known. */
+  /** The revision of an event that this member has applied, and the forwarding peer has not delivered yet; 0 if none is known. */
   readonly overtakenAt: number;
   /** `request` is only borrowed. */
   onRequest(request: Uint8Array): void;
@@ -28,7 +28,7 @@ export interface Trail {
   onResponse(response: Uint8Array): readonly Uint8Array[] | null;
   /** See `ForwardResponse.authorized`. */
   onAuthorized(position: StreamPosition): void;
-  /** Returns where the stream continues. `reported` is the stand-in's own answer, if it has given one. */
+  /** Returns where the stream continues. `reported` is the forwarding peer's own answer, if it has given one. */
   position(reported?: StreamPosition): StreamPosition;
   close?(): void;
 }
@@ -92,7 +92,7 @@ export class WatchTrail implements Trail {
   #progressRequest: Uint8Array | null = null;
   /** The fragments of an incomplete response. The client gets all of them or none, because no member could send just the rest. */
   #fragments: Uint8Array[] = [];
-  /** The event of `overtakenAt`, which the stand-in may have delivered since. */
+  /** The event of `overtakenAt`, which the forwarding peer may have delivered since. */
   #overtaking = { watchId: 0n, revision: 0 };
 
   constructor(start: StreamPosition, context: Pick<WatchContext, "machine" | "watch">) {
@@ -119,7 +119,7 @@ export class WatchTrail implements Trail {
     try {
       this.#queued.add({ bytes, content: decodeWatchRequest(bytes).requestUnion });
     } catch (error) {
-      // The stand-in ends the stream for such a request.
+      // The forwarding peer ends the stream for such a request.
       if (!(error instanceof DecodeError)) throw error;
     }
     this.#dequeueUpToCreate();
@@ -136,7 +136,7 @@ export class WatchTrail implements Trail {
       this.#fragments.push(bytes);
       return [];
     }
-    // With a reason, the revision before `compactRevision` was not compacted, but is too large for the stand-in to send.
+    // With a reason, the revision before `compactRevision` was not compacted, but is too large for the forwarding peer to send.
     const isTooLarge = response.cancelReason !== "";
     if (compactRevision > 0 && (isTooLarge || this.#canContinueHere(response))) {
       this.staysUntilRevision = isTooLarge ? compactRevision - 1 : compactRevision;
@@ -192,7 +192,7 @@ export class WatchTrail implements Trail {
   #canContinueHere({ watchId, compactRevision }: WatchResponse): boolean {
     const watcher = this.#watchers.get(watchId);
     if (watcher?.hasBegun !== true) return false;
-    // The compaction has taken nothing from such a watcher. The stand-in has found that it comes from another history.
+    // The compaction has taken nothing from such a watcher. The forwarding peer has found that it comes from another history.
     if (watcher.nextRevision >= compactRevision) return false;
     const nextRevision = this.#shadow.advance(toWatchId(watchId), watcher.nextRevision);
     return nextRevision >= this.#context.machine.store.compactRevision;

@@ -117,8 +117,8 @@ class LogCall implements StreamReceiver, LogStream {
     this.#call.end(Status.unavailable, "quorate: a silent reader of the log made room for another");
   }
 
-  /** Called after each turn of the Raft loop, which may have applied new entries. */
-  onTurn(): void {
+  /** Called after each cycle of the Raft loop, which may have applied new entries. */
+  onCycle(): void {
     if (this.#phase === "idle" && this.#hasUnsentEntries()) this.#pumpLater();
   }
 

@@ -60,7 +60,7 @@ export class WatchOutbox implements Holder {
     if (this.#responses.add(response).size === 1) void this.#sendAll();
   }
 
-  giveWay(): void {
+  evict(): void {
     this.#call.end(UNREAD.status, UNREAD.text);
   }
 

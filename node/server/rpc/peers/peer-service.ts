@@ -219,8 +219,8 @@ class PeerStream implements StreamReceiver {
       }
       // The stream may be from before this member was alone.
       if (isStranger(this.#context, this.#peerHandshake)) return;
-      // Drop the batch unless `admission`, which checks the members' histories, lets this peer's messages through to Raft.
-      if (!this.#context.admission.hears(this.#peerHandshake, this)) return;
+      // Drop the batch unless `diskIdentity`, which checks the members' histories, lets this peer's messages through to Raft.
+      if (!this.#context.diskIdentity.hears(this.#peerHandshake, this)) return;
       const from = this.#peerHandshake.from as MemberId;
       const { memberId } = this.#context.identity;
       for (const wire of batch.messages) {
@@ -244,7 +244,7 @@ class PeerStream implements StreamReceiver {
 
   onClose(): void {
     if (this.#peerHandshake === null) return;
-    this.#context.admission.onStreamClosed(this.#peerHandshake.from, this);
+    this.#context.diskIdentity.onStreamClosed(this.#peerHandshake.from, this);
     this.#context.links.onPeerStreamClosed(this.#peerHandshake, this);
     this.#peerHandshake = null;
   }
@@ -258,8 +258,8 @@ class PeerStream implements StreamReceiver {
    * Answers the peer's handshake, and accepts or rejects the peer. There are three reasons to reject it:
    *
    * - The peer is foreign, such as a removed member or a member of another cluster.
-   * - This member is alone. `admission` still judges the handshake, because this disk may be older than the peer's addition.
-   * - `admission` finds a conflict between what the two members know of each other's history.
+   * - This member is alone. `diskIdentity` still judges the handshake, because this disk may be older than the peer's addition.
+   * - `diskIdentity` finds a conflict between what the two members know of each other's history.
    *
    * Unless the peer is foreign, the answer includes what this member knows (`evidence`), so that both reach the same verdict.
    */
@@ -268,16 +268,16 @@ class PeerStream implements StreamReceiver {
       this.#call.end(Status.failedPrecondition, "a peer stream begins with a handshake");
       return;
     }
-    const { admission, identity, logger } = this.#context;
+    const { diskIdentity, identity, logger } = this.#context;
     const from = theirs.from as MemberId;
     // `foreignError` and `error` are reasons to reject the peer, and are empty if there is none.
     const foreignError = foreignReason(this.#context, theirs);
     const isForeign = foreignError !== "";
-    if (!isForeign) admission.onHandshake(theirs);
+    if (!isForeign) diskIdentity.onHandshake(theirs);
     // If the histories differ, `meet` rejects the peer too, and names the real cause.
-    const isUnknown = isStranger(this.#context, theirs) && !admission.isApart(from);
-    const error = foreignError || (isUnknown ? ALONE_REFUSAL : admission.meet(theirs, this));
-    const evidence = isForeign ? null : admission.evidenceFor(from);
+    const isUnknown = isStranger(this.#context, theirs) && !diskIdentity.isApart(from);
+    const error = foreignError || (isUnknown ? ALONE_REFUSAL : diskIdentity.meet(theirs, this));
+    const evidence = isForeign ? null : diskIdentity.evidenceFor(from);
     const handshake = { ...makeHandshake(identity, from, error), ...evidence };
     this.#call.send(encode(peerMessages({ handshake })));
     if (error === "") {
@@ -353,7 +353,7 @@ function describe(
   // A peer may take an answer to mean that it can rely on this member. So the call fails while this member is still joining, if
   // it has another history than the majority (`isKeptOut`), or if it is about to stop because of damage (`isLeaving`).
   const isJoining = machine.members.list().length === 0;
-  if (isJoining || context.admission.isKeptOut || isLeaving) throw toError(API_ERRORS.unhealthy);
+  if (isJoining || context.diskIdentity.isKeptOut || isLeaving) throw toError(API_ERRORS.unhealthy);
   return {
     clusterId: identity.clusterId,
     memberId: identity.memberId,

@@ -44,7 +44,9 @@ export function foreignReason(
  * Returns the error that keeps peers from copying this member's data or comparing theirs with it, or null if they may. The data
  * is withheld if the member runs on a wrong disk: one that lacks data that it had before, or has another history.
  */
-export function dataWithheldError({ admission: { problem } }: ClusterContext): QuorateError | null {
+export function dataWithheldError({
+  diskIdentity: { problem },
+}: ClusterContext): QuorateError | null {
   return problem === null ? null : new QuorateError("unavailable", problem);
 }
 
@@ -54,6 +56,6 @@ export function assertSameHistory(context: ClusterContext, theirs: Handshake): v
   if (refusal !== "") throw new QuorateError("failedPrecondition", refusal);
   const problem = dataWithheldError(context);
   if (problem !== null) throw problem;
-  if (context.admission.isApart(theirs.from))
+  if (context.diskIdentity.isApart(theirs.from))
     throw new QuorateError("failedPrecondition", "the two members have different histories");
 }

@@ -174,7 +174,7 @@ export class RangeReply implements Holder, ReplySource {
     this.#freeRows();
   }
 
-  giveWay(): void {
+  evict(): void {
     this.abort(UNREAD);
   }
 

@@ -36,7 +36,7 @@ export class CurrentMember implements MemberFacts {
   }
 
   get hasWrongDisk(): boolean {
-    return this.#context.admission.problem !== null;
+    return this.#context.diskIdentity.problem !== null;
   }
 
   get isOutvoted(): boolean {
@@ -67,7 +67,7 @@ export class CurrentMember implements MemberFacts {
 
   get isStandInLost(): boolean {
     const { paths, states } = this.#context;
-    return states.standIn !== null && paths.isDoubted(states.standIn);
+    return states.forwardingPeer !== null && paths.isDoubted(states.forwardingPeer);
   }
 
   get isBelowFloor(): boolean {
@@ -82,7 +82,7 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
   readonly call: Call;
   readonly form: CallFacts["form"];
   readonly client: CallFacts["client"];
-  readonly mayDetour: boolean;
+  readonly mayReroute: boolean;
   maySteer = true;
   readonly needsQuorum: boolean;
   readonly requiresLeader: boolean;
@@ -96,7 +96,7 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
   readonly isRead: boolean;
   /** The expected size of the rows in the reply. */
   replyBytes: number;
-  /** Whether a stand-in has lost this read once. */
+  /** Whether a forwarding peer has lost this read once. */
   wasLost = false;
   /** Whether a write that is to be forwarded has waited until the sockets were read. */
   hasWaitedForCancel = false;
@@ -118,7 +118,7 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
     const decoded = isRoutedByRequest ? decodeOrNull(rpc, request) : null;
     const ranges = decoded === null ? null : (row.reads?.(decoded) ?? null);
     const isHealthCheck = this.isRange && ranges?.some(isHealthKey) === true;
-    this.mayDetour = rpc.isPortable && head === null && !isHealthCheck;
+    this.mayReroute = rpc.isPortable && head === null && !isHealthCheck;
     const { withoutQuorum } = row;
     this.needsQuorum =
       typeof withoutQuorum === "function"
@@ -127,7 +127,8 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
     const isSerializable = !isHealthCheck && ranges?.every((range) => range.serializable) === true;
     const hasFloor = isSerializable || spec.path === Maintenance.snapshot.path;
     this.floor = hasFloor ? context.floor.highest : NO_FLOOR;
-    // The estimate takes time. If the member begins to forward while the call is held, the stand-in finds the size instead.
+    // The estimate takes time. If the member begins to forward while the call is held, the forwarding peer finds the size
+    // instead.
     const isEstimated = decoded !== null && context.states.calls === "forward";
     this.isRead = ranges !== null;
     this.replyBytes = isEstimated
@@ -159,8 +160,9 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
 
   get exposesCredential(): boolean {
     const { config, links, states } = this.#context;
-    const { standIn } = states;
-    if (standIn === null || links.routeTo(standIn)?.url.startsWith("https:") === true) return false;
+    const { forwardingPeer } = states;
+    if (forwardingPeer === null || links.routeTo(forwardingPeer)?.url.startsWith("https:") === true)
+      return false;
     if (this.rpc.row.hasPassword !== true) return false;
     return [...config.listenClientUrls, ...config.listenClientHttpUrls].some(isSecure);
   }

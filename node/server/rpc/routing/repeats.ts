@@ -1,5 +1,5 @@
 /**
- * Helps a slow member send etcd's Go client to a faster one (see detours.ts). That client uses its endpoints in turn, whatever
+ * Helps a slow member send etcd's Go client to a faster one (see routing.ts). That client uses its endpoints in turn, whatever
  * their state. But if a call is rejected before it was executed, the client repeats it on its next endpoint.
  *
  * A member cannot see whether a client has another endpoint. So it rejects a call, and notes whether the call comes back. If most

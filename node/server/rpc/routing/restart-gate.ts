@@ -13,7 +13,7 @@ import { NO_MEMBER } from "../../../../src/raft/types.ts";
 import type { Wal } from "../../../../src/wal/wal.ts";
 import { requestTimeoutMs } from "../../../base/config/config.ts";
 import type { Replica } from "../../../replica/consensus/replica.ts";
-import type { Admission } from "../../../replica/disk-identity/admission.ts";
+import type { DiskIdentity } from "../../../replica/disk-identity/disk-identity.ts";
 import type { LastRun } from "../../../replica/storage/last-run.ts";
 import type { MemberFacts } from "./route.ts";
 
@@ -26,7 +26,7 @@ interface FoundOnDisk {
 }
 
 interface GateContext extends Replica {
-  readonly admission: Admission;
+  readonly diskIdentity: DiskIdentity;
   readonly wal: Wal;
 }
 
@@ -67,8 +67,8 @@ export class RestartGate {
     this.#appliedMax = this.#context.loop.applied;
   }
 
-  /** Called at each turn of the Raft loop. Opens the gate once the member has caught up. */
-  onTurn(): void {
+  /** Called at each cycle of the Raft loop. Opens the gate once the member has caught up. */
+  onCycle(): void {
     if (this.#state === "open") return;
     if (this.#hasCaughtUp()) {
       this.#state = "open";
@@ -78,9 +78,9 @@ export class RestartGate {
 
   /** Whether the member has applied as much as before this start. */
   #hasCaughtUp(): boolean {
-    const { admission, loop, wal } = this.#context;
+    const { diskIdentity, loop, wal } = this.#context;
     // Only the peers know whether this is the disk that the member used last.
-    if (!admission.isAdmitted) return false;
+    if (!diskIdentity.isVerified) return false;
     // A leader may have cut uncommitted entries off the log since the start. Those were never applied, so the bound drops to the
     // new end of the log.
     return this.#appliedMax !== null && loop.applied >= Math.min(this.#appliedMax, wal.lastIndex());

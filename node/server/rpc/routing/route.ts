@@ -1,6 +1,6 @@
 /**
  * Decides what happens to a call before it reaches its handler. The decision is pure: `facts.ts` collects what it depends on, and
- * `detours.ts` carries it out. `src/api/member-states.ts` declares how a member handles calls in each state.
+ * `routing.ts` carries it out. `src/api/member-states.ts` declares how a member handles calls in each state.
  */
 import type { CallHandling } from "../../../../src/api/member-states.ts";
 
@@ -21,7 +21,7 @@ export interface MemberFacts {
   readonly lacksCpu: boolean;
   /** Whether the member applies entries within an election timeout. */
   readonly keepsUp: boolean;
-  /** Whether the stand-in has just lost a call. The member chooses another one at the next heartbeat. */
+  /** Whether the forwarding peer has just lost a call. The member chooses another one at the next heartbeat. */
   readonly isStandInLost: boolean;
   /** Whether the member has passed on a response that is newer than its own data. */
   readonly isBelowFloor: boolean;
@@ -37,7 +37,7 @@ export interface CallFacts {
    */
   readonly client: "go" | "connectedElsewhere" | "namesMember" | "other";
   /** Whether another member may answer. That is not so for a call about this member, or for one that a peer has forwarded. */
-  readonly mayDetour: boolean;
+  readonly mayReroute: boolean;
   /** False for a call that has come back after the member steered it away. */
   readonly maySteer: boolean;
   readonly needsQuorum: boolean;
@@ -46,7 +46,7 @@ export interface CallFacts {
   /** Whether the member may answer from its own state. A write is instead checked and answered when its entry is applied. */
   readonly readsState: boolean;
   readonly isRange: boolean;
-  /** Whether the call is a watch or has a large reply, and so would load the stand-in and the link to it. */
+  /** Whether the call is a watch or has a large reply, and so would load the forwarding peer and the link to it. */
   readonly isBulky: boolean;
   readonly isDiagnostic: boolean;
   readonly isServedByLearner: boolean;
@@ -74,9 +74,9 @@ export type Rejection =
 
 export type Route =
   | "serve"
-  /** The call waits, and is routed again at each turn of the Raft loop. */
+  /** The call waits, and is routed again at each cycle of the Raft loop. */
   | "hold"
-  /** The stand-in, a ready peer, serves the call. */
+  /** The forwarding peer, a ready peer, serves the call. */
   | "forward"
   /** etcd's Go client is sent to its next endpoint. If it has none, the call comes back, and is routed without `maySteer`. */
   | "steer"
@@ -96,25 +96,25 @@ export function isUnhindered(member: MemberFacts): boolean {
 }
 
 export function routeCall(member: MemberFacts, call: CallFacts): Route {
-  const mayDetour = call.mayDetour && member.calls !== "serve" && member.calls !== "hold";
-  return (mayDetour ? detourOf(member, call) : null) ?? routeHere(member, call);
+  const mayReroute = call.mayReroute && member.calls !== "serve" && member.calls !== "hold";
+  return (mayReroute ? routeElsewhere(member, call) : null) ?? routeHere(member, call);
 }
 
-/** Whether the call belongs at the stand-in. A movable stream asks again for as long as it is open. */
+/** Whether the call belongs at the forwarding peer. A movable stream asks again for as long as it is open. */
 export function isForwarded(member: MemberFacts, call: CallFacts): boolean {
-  if (member.calls !== "forward" || !call.mayDetour || isKept(member, call)) return false;
+  if (member.calls !== "forward" || !call.mayReroute || isKept(member, call)) return false;
   return call.client !== "namesMember" && !call.exposesCredential;
 }
 
 /** Whether a member that forwards other calls is still the better place for this one. */
 function isKept({ gate, keepsUp }: MemberFacts, call: CallFacts): boolean {
-  // Until the gate opens, the member does not know what it applied before its restart. So it cannot tell the stand-in how much to
-  // apply first.
+  // Until the gate opens, the member does not know what it applied before its restart. So it cannot tell the forwarding peer how
+  // much to apply first.
   return (call.isBulky && keepsUp) || (!call.needsQuorum && gate !== "open");
 }
 
 /** Returns the route by which the call reaches another member, or null if the call stays. */
-function detourOf(member: MemberFacts, call: CallFacts): Route | null {
+function routeElsewhere(member: MemberFacts, call: CallFacts): Route | null {
   const { calls } = member;
   const isRejected = calls === "withhold" || (calls === "reject" && call.needsQuorum);
   const isAnsweredAlone = call.form === "unary" && !call.needsQuorum && !isRejected;
@@ -149,8 +149,8 @@ function routeHere(member: MemberFacts, call: CallFacts): Route {
 /** Whether a stream that requires a leader is accepted without one. The watchdog ends it if no leader is elected soon. */
 function isLeftToWatchdog({ calls }: MemberFacts, call: CallFacts): boolean {
   if (call.form !== "movable") return false;
-  // The stream can still move to the stand-in.
-  if (calls === "forward") return call.mayDetour;
+  // The stream can still move to the forwarding peer.
+  if (calls === "forward") return call.mayReroute;
   // After this member has sent etcd's Go client away, that client may come back, and would give up a watch after "no leader".
   return (calls === "steer" || calls === "reject") && call.client === "go";
 }
@@ -160,9 +160,9 @@ function mustWait(member: MemberFacts, call: CallFacts): boolean {
   // Diagnostic calls pass, because the standby may be asking for this cluster's role at the same time.
   if (member.mayBeReplaced && call.needsQuorum && !call.isDiagnostic) return true;
   // The call could also wait in the Raft loop, but from there it could no longer be forwarded.
-  const mayGetStandIn =
+  const mayGetForwardingPeer =
     calls === "hold" || (calls === "steer" && !hasLeader && call.form === "unary");
-  if (mayGetStandIn && call.mayDetour && call.needsQuorum) return true;
+  if (mayGetForwardingPeer && call.mayReroute && call.needsQuorum) return true;
   const passesGate = gate === "open" || (gate === "overdue" && call.isDiagnostic);
   return (call.readsState && !passesGate) || call.needsNewerData;
 }

@@ -1,7 +1,7 @@
 /** Node's timers and clocks for the processes of simulated machines. */
 import { Machine, type Planned } from "./machine.ts";
 
-/** `setImmediate` runs after the sockets were read, so that requests which arrive together share a turn. */
+/** `setImmediate` runs after the sockets were read, so that requests which arrive together share an iteration. */
 const IMMEDIATE_MS = 0.02;
 
 class Timer {

@@ -8,7 +8,7 @@ import type { Bucket } from "./bucket.ts";
 import type { Machine } from "./machine.ts";
 import { Network } from "./network.ts";
 
-const EVENTS_PER_TURN = 100;
+const EVENTS_PER_ITERATION = 100;
 
 export class World {
   readonly schedule: Schedule = new Schedule();
@@ -52,7 +52,7 @@ export class World {
     // Node settles all promises between two callbacks of `setImmediate`, and looks for real events only after all of them.
     const plan = (): void => {
       if (isOver) return;
-      for (let count = 0; count < EVENTS_PER_TURN; count++) setImmediate(next);
+      for (let count = 0; count < EVENTS_PER_ITERATION; count++) setImmediate(next);
       setImmediate(plan);
     };
     plan();

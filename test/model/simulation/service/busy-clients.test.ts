@@ -10,7 +10,9 @@ const DURING_FORWARDING = [
     (what) => `forwarded ${what}`,
   ),
   ...["slow", "stalled"].flatMap((disk) =>
-    ["stand-in down", "member down", "cut"].map((trouble) => `busy: ${disk} disk, ${trouble}`),
+    ["forwarding peer down", "member down", "cut"].map(
+      (trouble) => `busy: ${disk} disk, ${trouble}`,
+    ),
   ),
   "busy: compaction",
   "busy: large list answered",

@@ -1,6 +1,6 @@
 /**
  * In a calm cluster with the default timeouts, a voter with busy clients gets a slow disk, and at another time a stalled one.
- * While it forwards their calls, its stand-in goes down, links are cut, and it goes down itself, in any order.
+ * While it forwards their calls, its forwarding peer goes down, links are cut, and it goes down itself, in any order.
  */
 import { pick, shuffled } from "../../../support/random.ts";
 import { BusyLoad } from "./busy-load.ts";
@@ -61,7 +61,8 @@ export class BusyClients {
   async #sicken(disk: string): Promise<void> {
     const { client, random } = this.#parts;
     const troubles = {
-      "stand-in down": () => this.#takeDown(this.#standIn() ?? pick(random, this.#others)),
+      "forwarding peer down": () =>
+        this.#takeDown(this.#forwardingPeer() ?? pick(random, this.#others)),
       "member down": () => this.#takeDown(this.#sick),
       cut: () => this.#cut(),
     };
@@ -86,15 +87,15 @@ export class BusyClients {
     this.#healDisk = undefined;
   }
 
-  #standIn(): Member | undefined {
-    return this.#others.find(({ past }) => past.memberId === this.#sick.endpoint.standIn);
+  #forwardingPeer(): Member | undefined {
+    return this.#others.find(({ past }) => past.memberId === this.#sick.endpoint.forwardingPeer);
   }
 
   async #awaitForwarding(): Promise<void> {
     const { client } = this.#parts;
-    this.#sick.endpoint.standIn = null;
+    this.#sick.endpoint.forwardingPeer = null;
     const endMs = client.now() + RECOVERY_MS;
-    while (this.#standIn() === undefined && client.now() < endMs) await client.sleep(100);
+    while (this.#forwardingPeer() === undefined && client.now() < endMs) await client.sleep(100);
   }
 
   /** Without this, two short troubles could add up to a long time without a quorum. */
@@ -122,8 +123,8 @@ export class BusyClients {
 
   async #cut(): Promise<void> {
     const { client, random, world } = this.#parts;
-    const standIn = this.#standIn() ?? pick(random, this.#others);
-    for (const member of pick(random, [[this.#sick], [standIn], this.#voters]))
+    const forwardingPeer = this.#forwardingPeer() ?? pick(random, this.#others);
+    for (const member of pick(random, [[this.#sick], [forwardingPeer], this.#voters]))
       this.#checks.faultsOf(member)["cut off"]?.();
     await client.sleep(pick(random, CUTS_MS));
     world.network.healAll();

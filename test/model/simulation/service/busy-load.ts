@@ -66,7 +66,7 @@ export class BusyLoad {
   }
 
   note(event: string): void {
-    if (this.#sick.endpoint.standIn !== null) this.reached.add(`busy: ${event}`);
+    if (this.#sick.endpoint.forwardingPeer !== null) this.reached.add(`busy: ${event}`);
   }
 
   /** Does not wait for one call before it begins the next. */

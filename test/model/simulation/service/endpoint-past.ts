@@ -1,7 +1,7 @@
 /**
- * What clients have received through one process of a member, from its own data or from a stand-in. No call that begins later
- * may reflect a lower revision. Only a serializable read, a new watch, or a snapshot may, if the member knew no leader during
- * that very call.
+ * What clients have received through one process of a member, from its own data or from a forwarding peer. No call that begins
+ * later may reflect a lower revision. Only a serializable read, a new watch, or a snapshot may, if the member knew no leader
+ * during that very call.
  */
 import type { ResponseHeader } from "../../../../src/api/gen/header.ts";
 import type { RangeRequest, RangeStreamResponse } from "../../../../src/api/gen/kv.ts";
@@ -26,7 +26,7 @@ export class EndpointPast {
   /** Null until the process serves, and if it runs a release without this guarantee. */
   #self: { readonly id: bigint; readonly knowsLeader: () => boolean } | null = null;
   /** The peer that has answered the last put; null if the member has done that itself. */
-  standIn: bigint | null = null;
+  forwardingPeer: bigint | null = null;
   readonly #name: string;
   readonly #count: (event: string) => void;
   #newest = { revision: 0, path: "" };
@@ -83,9 +83,9 @@ export class EndpointPast {
   }
 
   #countForwarded(path: string, from: bigint, bytes: number): void {
-    const standIn = this.#self === null || from === this.#self.id ? null : from;
-    if (path === KV.put.path) this.standIn = standIn;
-    if (standIn === null) return;
+    const forwardingPeer = this.#self === null || from === this.#self.id ? null : from;
+    if (path === KV.put.path) this.forwardingPeer = forwardingPeer;
+    if (forwardingPeer === null) return;
     this.#count(`forwarded ${path.slice(path.lastIndexOf("/") + 1)}`);
     if (bytes > 2 * WINDOW_BYTES) this.#count("forwarded large response");
   }

@@ -46,7 +46,7 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
     find: "REFUSALS_LEAST + rank(core, peer)",
     replace: "REFUSALS_LEAST",
     also: [
-      { file: "src/raft/election.ts", find: "pre && givesWay(core, message)", replace: "false" },
+      { file: "src/raft/election.ts", find: "pre && defersTo(core, message)", replace: "false" },
     ],
     ...IS_SLOW,
   },
@@ -73,7 +73,7 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a member with a sick disk serves its clients itself": {
     file: "node/server/rpc/routing/route.ts",
-    find: 'member.calls !== "forward" || !call.mayDetour',
+    find: 'member.calls !== "forward" || !call.mayReroute',
     replace: "true",
     claim: "a sick disk does not hold up its own clients",
     needs: ["sickness"],

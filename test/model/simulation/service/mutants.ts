@@ -1,6 +1,6 @@
 /** Deliberate bugs in the shipped sources. Each breaks a promise to clients, and random seeds must find it. */
 import type { SourceChange } from "../machines/program.ts";
-import { ADMISSION_MUTANTS } from "./admission-mutants.ts";
+import { DISK_IDENTITY_MUTANTS } from "./disk-identity-mutants.ts";
 import { ARCHIVE_MUTANTS } from "./archive-mutants.ts";
 import { COPY_MUTANTS } from "./copy-mutants.ts";
 import { FAILOVER_MUTANTS } from "./failover-mutants.ts";
@@ -17,7 +17,7 @@ export interface Mutant extends SourceChange {
 }
 
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
-  ...ADMISSION_MUTANTS,
+  ...DISK_IDENTITY_MUTANTS,
   ...ARCHIVE_MUTANTS,
   ...COPY_MUTANTS,
   ...FAILOVER_MUTANTS,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import {
@@ -52,7 +52,7 @@ function open(count: number, isRenewed: boolean) {
 async function assertFreesEndedLeases({ leases, round }: ReturnType<typeof open>): Promise<void> {
   const last = new WeakRef(leases.get(BigInt(leases.size)) ?? assert.fail());
   leases.clear();
-  await nextTurn();
+  await nextIteration();
   collectGarbage();
   assert.equal(last.deref(), undefined);
   round();

@@ -33,7 +33,7 @@ async function open(t: TestContext, quotaBytes: number) {
     for (let second = 0; second < seconds; second++) {
       stats.readActivity += readsPerSecond;
       usage.tick((nowMs += 1000));
-      await fixture.turns(1);
+      await fixture.iterations(1);
     }
   };
   const fill = (prefix: string): void => {

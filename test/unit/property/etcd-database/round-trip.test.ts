@@ -98,15 +98,15 @@ async function summary(fixture: MachineFixture): Promise<object> {
 describe("the data of a member", () => {
   it("is the same after its conversion to an etcd database and back", async () => {
     await fc.assert(
-      fc.property(fc.array(step, { maxLength: 120 }), fc.nat(10), async (steps, turns) => {
+      fc.property(fc.array(step, { maxLength: 120 }), fc.nat(10), async (steps, iterations) => {
         const fixture = await MachineFixture.open();
         for (const each of steps) run(fixture, each);
-        await fixture.turns(turns);
+        await fixture.iterations(iterations);
         const database = await databaseOf(fixture);
         const restored = await machineFrom(database);
         // Lets a compaction in progress end in both.
-        await restored.turns(60);
-        await fixture.turns(60);
+        await restored.iterations(60);
+        await fixture.iterations(60);
         assert.deepEqual(await summary(restored), await summary(fixture));
       }),
       { numRuns: runs(60) },

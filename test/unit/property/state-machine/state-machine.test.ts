@@ -22,7 +22,7 @@ import { rangeAt } from "../../../support/fixtures/mvcc.ts";
 
 type Step =
   | { readonly kind: "command"; readonly command: CommandKind; readonly waits: boolean }
-  | { readonly kind: "turns"; readonly count: number }
+  | { readonly kind: "iterations"; readonly count: number }
   /** Writes everything that was applied to the store. A crash may still lose it. */
   | { readonly kind: "drain" }
   | { readonly kind: "flush" }
@@ -41,7 +41,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 3,
     arbitrary: fc.record({
-      kind: fc.constant("turns" as const),
+      kind: fc.constant("iterations" as const),
       count: fc.integer({ min: 1, max: 6 }),
     }),
   },
@@ -79,8 +79,8 @@ class Run {
     switch (of.kind) {
       case "command":
         return await this.#command(of.command, of.waits);
-      case "turns":
-        return await this.#fixture.turns(of.count);
+      case "iterations":
+        return await this.#fixture.iterations(of.count);
       case "drain":
         return await this.#fixture.machine.buffer.drain();
       case "flush": {
@@ -159,7 +159,7 @@ class Run {
 
   async finish(): Promise<void> {
     await this.check();
-    await this.#fixture.turns(20);
+    await this.#fixture.iterations(20);
     await this.check();
     await this.#fixture.machine.close();
   }
@@ -254,13 +254,13 @@ describe("StateMachine", () => {
           other.applyData(entryData(at + 1, kind));
           const reply = one.replies.get(index);
           if (reply?.kind === "op") reply.pin?.release();
-          if (idle[at % idle.length] === true) await other.turns(1);
+          if (idle[at % idle.length] === true) await other.iterations(1);
         }
         assert.equal(other.replies.size, 0);
         assert.equal(await one.hash(), await other.hash());
         for (const each of [one, other]) {
           for (const inTime = deadline(); each.machine.store.isCompacting; inTime())
-            await each.turns(1);
+            await each.iterations(1);
           await each.machine.buffer.drain();
         }
         const [left, right] = [one, other].map(({ machine }) => ({

@@ -29,7 +29,8 @@ function held(): { backend: MemoryBackend; letThrough: () => Promise<void> } {
   return { backend, letThrough };
 }
 
-const turn = async (): Promise<void> => await new Promise((resolve) => setImmediate(resolve));
+const nextIteration = async (): Promise<void> =>
+  await new Promise((resolve) => setImmediate(resolve));
 
 describe("BackendBuffer", () => {
   it("commits full batches without the delay that began while they were small", async () => {
@@ -38,7 +39,7 @@ describe("BackendBuffer", () => {
       buffer.put(Bucket.keys, bytes(`r${at}`), Buffer.alloc(size));
       buffer.seal(at + 1, 1);
     }
-    await turn();
+    await nextIteration();
     assert.equal(buffer.committedIndex, 3);
   });
 
@@ -48,7 +49,7 @@ describe("BackendBuffer", () => {
     buffer.put(Bucket.keys, bytes("r1"), bytes("one"));
     buffer.put(Bucket.lease, bytes("a"), bytes("1"));
     buffer.seal(1, 1);
-    await turn(); // The commit of the first batch begins.
+    await nextIteration(); // The commit of the first batch begins.
     buffer.put(Bucket.lease, bytes("a"), bytes("2"));
     buffer.delete(Bucket.keys, bytes("r1"), bytes("one"));
     assert.equal(text(buffer.getSync(Bucket.lease, bytes("a"))), "2");
@@ -75,14 +76,14 @@ describe("BackendBuffer", () => {
     ]);
   });
 
-  it("all entries of a turn are committed in one batch, and never a part of an entry (backend-1)", async () => {
+  it("all entries of an iteration are committed in one batch, and never a part of an entry (backend-1)", async () => {
     const { backend, letThrough } = held();
     const buffer = BackendBuffer.open(backend);
     for (let index = 1; index <= 5; index++) {
       buffer.put(Bucket.keys, bytes(`r${index}`), bytes("v"));
       buffer.seal(index, 1);
     }
-    await turn();
+    await nextIteration();
     buffer.put(Bucket.keys, bytes("r6"), bytes("v"));
     buffer.seal(6, 1);
     buffer.put(Bucket.keys, bytes("r7"), bytes("half"));
@@ -93,7 +94,7 @@ describe("BackendBuffer", () => {
     assert.equal(buffer.committedIndex, 5, "the batch waits for the end of entry 7");
     buffer.put(Bucket.keys, bytes("r8"), bytes("rest"));
     buffer.seal(7, 1);
-    await turn();
+    await nextIteration();
     await letThrough();
     assert.equal(buffer.committedIndex, 7);
   });
@@ -119,7 +120,7 @@ describe("BackendBuffer", () => {
       buffer.put(Bucket.keys, bytes(`r${index}`), bytes("v"));
       buffer.seal(index, 1);
     }
-    await turn();
+    await nextIteration();
     await letThrough();
     assert.ok(buffer.committedIndex >= 1_000 && buffer.committedIndex < 5_000);
     assert.equal(text(buffer.getSync(Bucket.keys, bytes("r5000"))), "v");
@@ -186,7 +187,7 @@ describe("BackendBuffer", () => {
     const buffer = BackendBuffer.open(backend);
     buffer.put(Bucket.keys, bytes("r1"), Buffer.alloc(1000));
     buffer.seal(1, 1);
-    await turn();
+    await nextIteration();
     assert.equal(buffer.committedBytes, 0);
     const { pendingBytes } = buffer;
     assert.ok(pendingBytes > 1000);
@@ -220,7 +221,7 @@ describe("BackendBuffer", () => {
     buffer.put(Bucket.keys, bytes("r1"), bytes("v"));
     buffer.seal(1, 1);
     const asked = buffer.sealedView();
-    await turn();
+    await nextIteration();
     buffer.put(Bucket.keys, bytes("r2"), bytes("v"));
     buffer.seal(2, 1);
     await letThrough();

@@ -127,7 +127,7 @@ export function describeContract(open: () => Promise<Backend>): void {
     await backend.close();
   });
 
-  it("a batch that takes several turns is still atomic", async () => {
+  it("a batch that takes several iterations is still atomic", async () => {
     const backend = await open();
     const rows = Array.from({ length: 20_000 }, (_, at) => put(`k${at}`, "v"));
     const committed = backend.commit(rows);

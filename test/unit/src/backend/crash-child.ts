@@ -8,7 +8,7 @@ import { BackendBuffer } from "../../../../src/backend/buffer.ts";
 import { Bucket } from "../../../../src/backend/buckets.ts";
 import { openStore } from "../../../../src/backend/open-store.ts";
 
-const ENTRIES_A_TURN = 100;
+const ENTRIES_PER_ITERATION = 100;
 const FLUSH_ENTRIES = 4_000;
 
 export function keyOf(index: number): Buffer {
@@ -30,7 +30,7 @@ async function main(directory: string): Promise<void> {
     buffer.put(Bucket.keys, keyOf(index), entryOf(index));
     buffer.put(Bucket.lease, keyOf(0), keyOf(index));
     buffer.seal(index, 1);
-    if (index % ENTRIES_A_TURN === 0) await buffer.drain();
+    if (index % ENTRIES_PER_ITERATION === 0) await buffer.drain();
     if (index % FLUSH_ENTRIES === 0 && !flushing) {
       flushing = true;
       void buffer.flush().then(() => (flushing = false));

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 
 import type { Values } from "../../../../src/backend/backend.ts";
 import { toRecordValue } from "../../../../src/backend/record.ts";
@@ -109,7 +109,7 @@ describe("reads of value files", () => {
     });
     const reading = Promise.all(MAINS.map((main) => assertReads(files.above.values, [main])));
     assert.equal(requested.size, 16);
-    await nextTurn();
+    await nextIteration();
     const inPool = process.getActiveResourcesInfo().filter((name) => name === "FSReqPromise");
     assert.ok(inPool.length >= 4 && inPool.length < 8, `${inPool.length} calls, commits included`);
     await reading;
@@ -131,7 +131,7 @@ describe("reads of value files", () => {
     await Promise.all(lists);
   });
 
-  it("need no thread if the disk answers within a turn of the event loop", async (t) => {
+  it("need no thread if the disk answers within an iteration of the event loop", async (t) => {
     await using files = await filled();
     await using handle = await open(import.meta.filename);
     const inPool = t.mock.method(Object.getPrototypeOf(handle) as FileHandle, "read");
@@ -243,12 +243,12 @@ describe("reads of value files on a file system that cannot tell what is cached"
       nowMs += 10_000;
       assert.ok(!readsAtOnce(values), `round ${round}`);
       const reading = assertReads(values, [2]);
-      await nextTurn();
+      await nextIteration();
       nowMs += 500;
       await reading;
     }
     const hanging = assertReads(values, [2]);
-    await nextTurn();
+    await nextIteration();
     nowMs += 600_000;
     assert.ok(!readsAtOnce(values), "a read hangs");
     await hanging;

@@ -1,4 +1,4 @@
-/** The rule for memory: who waits, who frees what can be read again, and who gives way. */
+/** The rule for memory: who waits, who frees what can be read again, and who is evicted. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { MemoryAccount } from "../../../../src/base/memory-account.ts";
@@ -21,7 +21,7 @@ function open(t) {
       account.add(-holder.heldBytes);
       holder.heldBytes = 0;
     };
-    const holder = { progress: 0, heldBytes: bytes, giveWay: () => free("gave way"), ...more };
+    const holder = { progress: 0, heldBytes: bytes, evict: () => free("was evicted"), ...more };
     if (more.canReadAgain) holder.setAside = () => free("was set aside");
     account.add(bytes);
     account.addHolder(holder);
@@ -80,7 +80,7 @@ it("a holder frees what can be read again, and is not ended", async (t) => {
   assert.deepEqual(log, ["frozen was set aside", "a began"]);
 });
 
-it("only the holder whose client has stopped gives way, after the others have waited for long", async (t) => {
+it("only the holder whose client has stopped is evicted, after the others have waited for long", async (t) => {
   const { log, pass, hold, wait } = open(t);
   const reading = hold("reading", 30);
   Object.defineProperty(reading, "progress", { get: () => process.hrtime.bigint() });
@@ -91,10 +91,10 @@ it("only the holder whose client has stopped gives way, after the others have wa
   await pass(PATIENCE_MS - 1_000);
   assert.deepEqual(log, []);
   await pass(1_000);
-  assert.deepEqual(log, ["frozen gave way", "a began"]);
+  assert.deepEqual(log, ["frozen was evicted", "a began"]);
 });
 
-it("a holder does not give way while the waiting calls get their turns", async (t) => {
+it("a holder is not evicted while the waiting calls get their turns", async (t) => {
   const { account, log, pass, hold, wait } = open(t);
   hold("frozen", 60);
   account.add(40);
@@ -103,10 +103,10 @@ it("a holder does not give way while the waiting calls get their turns", async (
     await pass(1_000);
     account.add(-40);
   }
-  assert.ok(!log.includes("frozen gave way"));
+  assert.ok(!log.includes("frozen was evicted"));
 });
 
-it("a holder gives way to a compaction only after that has waited for long", async (t) => {
+it("a holder is evicted for a compaction only after that has waited for long", async (t) => {
   const { log, pass, hold } = open(t);
   const holder = hold("frozen", 0);
   await pass(3 * PATIENCE_MS);
@@ -114,10 +114,10 @@ it("a holder gives way to a compaction only after that has waited for long", asy
   await pass(PATIENCE_MS - 1_000);
   assert.deepEqual(log, []);
   await pass(1_000);
-  assert.deepEqual(log, ["frozen gave way"]);
+  assert.deepEqual(log, ["frozen was evicted"]);
 });
 
-it("a client that reads too slowly to finish a part is set aside, but gives way only once it stops", async (t) => {
+it("a client that reads too slowly to finish a part is set aside, but is evicted only once it stops", async (t) => {
   const { log, pass, hold, wait } = open(t);
   const holders = [hold("local", 100, { canReadAgain: true }), hold("forwarded", 100)];
   wait("other");
@@ -127,5 +127,5 @@ it("a client that reads too slowly to finish a part is set aside, but gives way 
   }
   assert.deepEqual(log, ["local was set aside"]);
   await pass(PATIENCE_MS);
-  assert.deepEqual(log, ["local was set aside", "forwarded gave way", "other began"]);
+  assert.deepEqual(log, ["local was set aside", "forwarded was evicted", "other began"]);
 });

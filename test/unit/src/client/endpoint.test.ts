@@ -41,8 +41,8 @@ describe("Endpoint", () => {
     using refusing = await refusingEndpoint();
     const endpoint = new Endpoint(refusing.endpoint, SETTINGS);
     const connecting = endpoint.ready(sleep(500)); // never rejects
-    for (let turns = 0; turns < 120; turns++) {
-      for (let turn = 0; turn < turns; turn++) await new Promise(setImmediate);
+    for (let iterations = 0; iterations < 120; iterations++) {
+      for (let iteration = 0; iteration < iterations; iteration++) await new Promise(setImmediate);
       endpoint.updateSettings(SETTINGS);
     }
     await connecting;

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, type ListenOptions, Server, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { listenOn, listenShared } from "../../../../src/grpc/accept.ts";
 import { CLIENT_PREFACE } from "../../../../src/grpc/frame.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
@@ -123,14 +123,14 @@ describe("the listeners for clients", () => {
     });
   }
 
-  it("accept several waiting connections in a turn of the event loop", async () => {
+  it("accept several waiting connections in an iteration of the event loop", async () => {
     const count = 100;
     for (let at = 0; at < count; at++) open();
-    let turnsWithAccepts = 0;
-    for (let seen = 0; seen < count; await nextTurn()) {
-      if (server.counters.connectionsAccepted > seen) turnsWithAccepts++;
+    let iterationsWithAccepts = 0;
+    for (let seen = 0; seen < count; await nextIteration()) {
+      if (server.counters.connectionsAccepted > seen) iterationsWithAccepts++;
       seen = server.counters.connectionsAccepted;
     }
-    assert.ok(turnsWithAccepts <= count / 2, `${turnsWithAccepts} turns`);
+    assert.ok(iterationsWithAccepts <= count / 2, `${iterationsWithAccepts} iterations`);
   });
 });

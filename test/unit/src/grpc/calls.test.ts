@@ -72,7 +72,7 @@ describe("a unary call", () => {
     assert.deepEqual(raw.body(1), message(Buffer.from("hi")));
   });
 
-  it("shares one write with the other replies of the event-loop turn (grpc-1)", async () => {
+  it("shares one write with the other replies of the event-loop iteration (grpc-1)", async () => {
     const raw = await open();
     await raw.next(FrameType.settings, 0);
     let chunks = 0;

@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { it, type TestContext } from "node:test";
 import * as fc from "fast-check";
-import { TurnClock } from "../../../../src/grpc/clock.ts";
+import { IterationClock } from "../../../../src/grpc/clock.ts";
 import { type DeadlineEntry, DeadlineWheel } from "../../../../src/grpc/deadlines.ts";
 
 /** A wheel on simulated time. */
 function open(t: TestContext) {
   t.mock.timers.enable({ apis: ["setTimeout", "setInterval", "Date"] });
   t.mock.method(performance, "now", () => Date.now());
-  const clock = new TurnClock();
+  const clock = new IterationClock();
   const wheel = new DeadlineWheel(clock);
   const wakeUps = t.mock.method(clock, "expire").mock;
   const enter = (afterMs: number, onDeadline: () => void): DeadlineEntry => {
     const entry = { deadlineSlot: -1, deadlineNext: null, deadlinePrevious: null, onDeadline };
-    TurnClock.prototype.expire.call(clock);
+    IterationClock.prototype.expire.call(clock);
     wheel.enter(entry, afterMs);
     return entry;
   };

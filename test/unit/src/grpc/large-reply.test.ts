@@ -5,7 +5,7 @@ import { Writable } from "node:stream";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { PingPolicy } from "../../../../src/grpc/abuse.ts";
-import { TurnClock } from "../../../../src/grpc/clock.ts";
+import { IterationClock } from "../../../../src/grpc/clock.ts";
 import { Engine } from "../../../../src/grpc/engine.ts";
 import { ErrorCode } from "../../../../src/grpc/frame.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
@@ -42,13 +42,13 @@ describe("a large reply", () => {
     ["all parts are ready", -1],
     ["some parts wait for the disk", 49],
   ] as const) {
-    it(`is sent over many event-loop turns, even if the client reads fast and ${when}`, async () => {
+    it(`is sent over many event-loop iterations, even if the client reads fast and ${when}`, async () => {
       const socket = new Writable({ write: (_chunk, _encoding, done) => done() });
-      let [left, inTurn, most] = [PARTS, 0, 0];
+      let [left, inIteration, most] = [PARTS, 0, 0];
       await new Promise<void>((resolve) => {
         const next = (): Buffer | Promise<Buffer> => {
-          if (inTurn++ === 0) setImmediate(() => (inTurn = 0));
-          most = Math.max(most, inTurn);
+          if (inIteration++ === 0) setImmediate(() => (inIteration = 0));
+          most = Math.max(most, inIteration);
           left--;
           const part = Buffer.alloc(PART_BYTES);
           return left % 50 === coldPart ? sleep(1, part) : part;
@@ -60,7 +60,7 @@ describe("a large reply", () => {
         });
       });
       assert.equal(left, 0);
-      assert.ok(most <= 4, `${most} parts in one turn`);
+      assert.ok(most <= 4, `${most} parts in one iteration`);
     });
   }
 
@@ -101,7 +101,7 @@ describe("a large reply", () => {
   });
 
   it("goes ahead of later large ones for a while, but starves neither them nor a message", async (t) => {
-    t.mock.method(TurnClock.prototype, "now", () => 0);
+    t.mock.method(IterationClock.prototype, "now", () => 0);
     const socket = new Writable({ write: (_chunk, _encoding, done) => done() });
     const ended: number[] = [];
     const first = open(socket, ({ id }) => ended.push(id));
@@ -120,8 +120,8 @@ describe("a large reply", () => {
     assert.ok(made.lastIndexOf(5) < 60, "the long reply has yielded");
   });
 
-  it("is not overtaken by those that begin in later turns", async (t) => {
-    t.mock.method(TurnClock.prototype, "now", () => 0);
+  it("is not overtaken by those that begin in later iterations", async (t) => {
+    t.mock.method(IterationClock.prototype, "now", () => 0);
     const socket = new Writable({ write: (_chunk, _encoding, done) => done() });
     const ended: number[] = [];
     const { host } = open(socket, ({ id }) => ended.push(id));

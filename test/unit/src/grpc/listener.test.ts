@@ -396,7 +396,7 @@ describe("TLS", () => {
 });
 
 describe("HandshakeQueue", () => {
-  it("begins one handshake in a turn, or up to four if many wait, in order, and none for closed sockets (grpc-11)", async () => {
+  it("begins one handshake in an iteration, or up to four if many wait, in order, and none for closed sockets (grpc-11)", async () => {
     const begun: Socket[] = [];
     const listener = createTlsServer();
     listener.removeAllListeners("connection");

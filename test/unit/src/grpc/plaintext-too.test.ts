@@ -54,7 +54,7 @@ async function start(limits: Parameters<typeof startEcho>[0] = {}): Promise<Echo
   return echo;
 }
 
-/** Writes each byte in its own event-loop turn. */
+/** Writes each byte in its own event-loop iteration. */
 class Trickle extends Duplex {
   readonly #socket: Socket;
 
@@ -267,7 +267,7 @@ describe("a TLS listener that also accepts plaintext", () => {
     const hello = (await clientHello()).toString("latin1");
     const cut = ["", "\x16", hello.slice(0, 40), hello, "P", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"];
     for (const bytes of cut) await talk(it.port, bytes, true);
-    // More handshakes than begin in one turn, so that some clients have closed before theirs begins.
+    // More handshakes than begin in one iteration, so that some clients have closed before theirs begins.
     await Promise.all(Array.from({ length: 40 }, () => talk(it.port, hello, true)));
     await awaitNoConnection(it);
   });

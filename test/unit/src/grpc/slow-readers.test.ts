@@ -35,7 +35,7 @@ function readAll(raw: RawClient): void {
   raw.write(windowUpdate(0, 2 ** 30));
 }
 
-/** Causes `count` replies of 100 000 bytes in one event-loop turn. Returns their streams. */
+/** Causes `count` replies of 100 000 bytes in one event-loop iteration. Returns their streams. */
 async function reply(raw: RawClient, server: EchoServer, count: number): Promise<number[]> {
   const calls = await hold(raw, server, count);
   for (const call of calls) call.reply(Buffer.alloc(100_000, 3));

@@ -201,10 +201,12 @@ describe("compaction", () => {
     const revision = txn.end();
     f.seal();
     const outcome = f.compact(revision);
-    for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let iteration = 0; iteration < 20; iteration++)
+      await new Promise((resolve) => setImmediate(resolve));
     assert.equal(f.buffer.totals(Bucket.keys).count, 3);
     pin.release();
-    for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let iteration = 0; iteration < 20; iteration++)
+      await new Promise((resolve) => setImmediate(resolve));
     assert.equal(
       f.buffer.totals(Bucket.keys).count,
       3,
@@ -227,7 +229,8 @@ describe("compaction", () => {
     const txn = f.store.beginWrite();
     txn.put(k("b"), bytes("1"), 0n);
     assert.equal(f.store.isCompacting, true, "it is still removing records");
-    for (let turn = 0; turn < 100; turn++) await new Promise((resolve) => setImmediate(resolve));
+    for (let iteration = 0; iteration < 100; iteration++)
+      await new Promise((resolve) => setImmediate(resolve));
     const key = toRevisionKey(txn.main, 0, false);
     const recordKey = Buffer.concat([Buffer.from([Bucket.keys]), key]);
     assert.equal(f.backend.getSync(recordKey), undefined, "no part of the write is committed");

@@ -1,5 +1,5 @@
 // @slow
-/** Watchers of a real store, in which one revision has more events than one turn can handle. */
+/** Watchers of a real store, in which one revision has more events than one iteration can handle. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { decodeEvent, type Event } from "../../../../src/api/gen/mvcc.ts";
@@ -45,7 +45,7 @@ class World {
   readonly watch: WatchStore;
   readonly account: MemoryAccount;
   nowMs = 0;
-  /** Whether each write ends its turn. */
+  /** Whether each write ends its cycle. */
   flushes = true;
 
   /** Puts the keys at revision 2. */
@@ -95,12 +95,12 @@ class World {
     return sink;
   }
 
-  /** Returns the number of turns until only `slow` watchers are behind. */
+  /** Returns the number of iterations until only `slow` watchers are behind. */
   async catchUp(slow = 0): Promise<number> {
-    let turns = 0;
-    for (; this.watch.slowWatcherCount > slow; await settled(1)) assert.ok(++turns < 10_000);
+    let iterations = 0;
+    for (; this.watch.slowWatcherCount > slow; await settled(1)) assert.ok(++iterations < 10_000);
     await Promise.all(reads.splice(0));
-    return turns;
+    return iterations;
   }
 }
 
@@ -121,7 +121,7 @@ function received({ responses }: RecordingSink): unknown[] {
 }
 
 describe("a large revision", () => {
-  it("reaches each watcher in one response, which takes many turns and is shared", async () => {
+  it("reaches each watcher in one response, which takes many iterations and is shared", async () => {
     const world = await World.open();
     const [first, second] = [
       world.client("k", { prevKv: true }),

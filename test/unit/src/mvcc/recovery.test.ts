@@ -151,12 +151,13 @@ describe("reads while the disk is slow", () => {
     const gates: (() => void)[] = [];
     const disk = async (): Promise<void> => await new Promise((resolve) => gates.push(resolve));
     const f = await Fixture.open({ backend: new MemoryBackend({ disk }), cacheBytesMax: 0 });
-    const turn = async (): Promise<void> => await new Promise((resolve) => setImmediate(resolve));
+    const nextIteration = async (): Promise<void> =>
+      await new Promise((resolve) => setImmediate(resolve));
     f.put("a", "1");
-    await turn(); // The commit begins.
+    await nextIteration(); // The commit begins.
     f.put("a", "2");
     gates.shift()?.();
-    await turn(); // It has ended, and the next one begins.
+    await nextIteration(); // It has ended, and the next one begins.
     assert.equal(f.buffer.committedIndex, 1);
     assert.equal(gates.length, 1);
     const now = await f.store.range(query("a", null));

@@ -29,7 +29,7 @@ function append(to: number, previous: string, texts: readonly string[], at: numb
 }
 
 describe("Raft", () => {
-  it("sends one append to each follower a turn, however many proposals arrived (raft-19)", () => {
+  it("sends one append to each follower a cycle, however many proposals arrived (raft-19)", () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     const leader = cluster.at(1);
@@ -42,7 +42,7 @@ describe("Raft", () => {
     assert.equal(one.entries, two.entries, "followers that need the same entries share the array");
   });
 
-  it("acknowledges all appends of a turn with one reply", () => {
+  it("acknowledges all appends of a cycle with one reply", () => {
     const member = new Member(id(2), { membership: { voters: [id(1), id(2)], learners: [] } });
     member.receive(append(2, "0/0", ["1"], 1));
     member.receive(append(2, "1/1", ["1", "1"], 1));
@@ -453,7 +453,7 @@ describe("Raft", () => {
     assert.equal(second.hardState?.commit, 1);
   });
 
-  it("forwards a follower's proposals of a turn once, in one message", () => {
+  it("forwards a follower's proposals of a cycle once, in one message", () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     cluster.at(2).propose("a");

@@ -7,7 +7,7 @@ import { Member, id, index } from "./member.ts";
 const isReply = (message: Message): message is HeartbeatReply => message.kind === "heartbeatReply";
 
 describe("a linearizable read", () => {
-  it("shares its context, and one heartbeat to each follower, with all reads of the turn", () => {
+  it("shares its context, and one heartbeat to each follower, with all reads of the cycle", () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     const leader = cluster.at(1);
@@ -111,7 +111,7 @@ describe("a linearizable read", () => {
     assert.deepEqual([follower.reads, follower.readsLost], [[], [1]]);
   });
 
-  it("is reported lost, once, if the leader changes in the turn that confirms it (raft-13)", () => {
+  it("is reported lost, once, if the leader changes in the cycle that confirms it (raft-13)", () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     const leader = cluster.at(1);
@@ -199,7 +199,7 @@ describe("a linearizable read", () => {
     assert.deepEqual(follower.reads, []);
   });
 
-  it("is not confirmed by a heartbeat reply of the old term if the term changes in the same turn (raft-12)", () => {
+  it("is not confirmed by a heartbeat reply of the old term if the term changes in the same cycle (raft-12)", () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     const follower = cluster.at(2);
@@ -228,7 +228,7 @@ describe("a linearizable read", () => {
     assert.deepEqual(leader.reads, [{ request: 6, index: 1 }]);
   });
 
-  it("is reported lost, once, on a follower if the leader changes in the turn that confirms it (raft-13)", () => {
+  it("is reported lost, once, on a follower if the leader changes in the cycle that confirms it (raft-13)", () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     const follower = cluster.at(2);

@@ -93,7 +93,7 @@ describe("a leader that applied its own removal", () => {
     other.settle();
     cluster.deliver(cluster.collect());
     leader.settle();
-    cluster.deliver(cluster.collect()); // the commit index and the request to campaign in one turn
+    cluster.deliver(cluster.collect()); // the commit index and the request to campaign in one cycle
     other.takeReady();
     assert.equal(other.status.role, "follower");
     other.settle();

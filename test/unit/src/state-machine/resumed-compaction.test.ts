@@ -9,7 +9,7 @@ import { deadline } from "../../../support/deadline.ts";
 import type { MemoryBackend } from "../../../support/memory-backend.ts";
 import { MachineFixture } from "../../../support/fixtures/state-machine.ts";
 
-/** Makes every read take ten turns of the event loop, except the first `quick` ones. */
+/** Makes every read take ten iterations of the event loop, except the first `quick` ones. */
 function onSlowDisk(backend: MemoryBackend, quick: number): MemoryBackend {
   const view = backend.view.bind(backend);
   let reads = 0;
@@ -18,7 +18,8 @@ function onSlowDisk(backend: MemoryBackend, quick: number): MemoryBackend {
     const iterate: BackendView["iterate"] = (...range) => {
       const rows = point.iterate(...range);
       const next: BackendIterator["next"] = async (...size) => {
-        for (let turn = reads++ < quick ? 10 : 0; turn < 10; turn++) await setImmediate();
+        for (let iteration = reads++ < quick ? 10 : 0; iteration < 10; iteration++)
+          await setImmediate();
         return await rows.next(...size);
       };
       return { next, close: async () => await rows.close() };
@@ -46,7 +47,7 @@ describe("StateMachine: a start after an unfinished compaction", () => {
       const again = await MachineFixture.open({ backend });
       assert.equal(again.machine.store.isCompacting, true);
       for (const inTime = deadline(); again.machine.store.isCompacting; inTime())
-        await again.turns(1);
+        await again.iterations(1);
       assert.deepEqual(again.fatal, []);
       const { count } = again.machine.buffer.totals(Bucket.keys);
       assert.equal(count, 3, "revisions 4, 5 and 6 are left");

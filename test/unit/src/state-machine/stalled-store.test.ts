@@ -41,7 +41,7 @@ for (const [what, command] of CASES) {
     const before = buffer.liveBytes + buffer.recordsPut;
     fixture.apply(command);
     assert.notEqual(buffer.liveBytes + buffer.recordsPut, before);
-    await fixture.turns(10);
+    await fixture.iterations(10);
     const sealed = await buffer.sealedView();
     await Array.fromAsync(verifyRecords(sealed));
     await sealed.view.close();

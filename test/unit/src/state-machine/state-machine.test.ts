@@ -223,7 +223,7 @@ async function loaded(keys: number): Promise<MachineFixture> {
   return fixture;
 }
 
-/** Applies an entry and counts its slices. Calls `between` after each, and waits for a turn of the event loop. */
+/** Applies an entry and counts its slices. Calls `between` after each, and waits for an iteration of the event loop. */
 async function inSlices(
   fixture: MachineFixture,
   kind: CommandKind,
@@ -273,7 +273,7 @@ describe("StateMachine: a long entry", () => {
         AssertionError,
       );
       if (slice % 8 !== 1) return;
-      await fixture.turns(1);
+      await fixture.iterations(1);
       assert.equal((await fixture.live()).length, KEYS, "a reader sees all or nothing");
       assert.equal(machine.buffer.committedIndex, applied, "no half of it reaches the store");
     });
@@ -301,7 +301,7 @@ describe("StateMachine: a long entry", () => {
     const before = fixture.machine.store.revision;
     const revoke: CommandKind = { kind: "leaseRevoke", value: leaseRevokeRequest({ id: 1n }) };
     const slices = await inSlices(fixture, revoke, async () => {
-      await fixture.turns(1);
+      await fixture.iterations(1);
       assert.equal((await fixture.live()).length, keys);
     });
     assert.ok(slices > 1);
@@ -323,7 +323,7 @@ describe("StateMachine: a long entry", () => {
       assert.ok(attached - left <= 2_000, `${attached - left} keys in one slice`);
       assert.equal(lessor.keysOf(1n), undefined, "no client sees a part of the lease");
       attached = left;
-      await fixture.turns(1);
+      await fixture.iterations(1);
     };
     await inSlices(fixture, { kind: "leaseRevoke", value: leaseRevokeRequest({ id: 1n }) }, check);
     await check();
@@ -351,7 +351,7 @@ describe("StateMachine: a long entry", () => {
       return { request: { kind: "requestDeleteRange", value } } as const;
     });
     const txn: CommandKind = { kind: "txn", value: txnRequest({ success }) };
-    assert.equal(await inSlices(fixture, txn, async () => fixture.turns(1)), 3);
+    assert.equal(await inSlices(fixture, txn, async () => fixture.iterations(1)), 3);
     assert.equal(fixture.machine.store.keyCount, 0);
   });
 
@@ -362,7 +362,7 @@ describe("StateMachine: a long entry", () => {
     const index = fixture.nextIndex;
     const data = entryData(index, { kind: "deleteRange", value: deletion("k", "l") });
     assert.equal(fixture.machine.apply({ index, term: 1, data }), false);
-    await fixture.turns(5);
+    await fixture.iterations(5);
     const again = await fixture.crashed(0);
     assert.equal(again.machine.appliedIndex, index - 1);
     assert.equal((await again.live()).length, keys);

@@ -11,7 +11,7 @@ import {
 } from "../../../../../src/api/gen/events.ts";
 import { copyBytes } from "../../../../../src/base/bytes.ts";
 import type { UnaryCall } from "../../../../../src/grpc/service.ts";
-import { EVENTS_PER_TURN } from "../../../../recorder/event-file.ts";
+import { EVENTS_PER_ITERATION } from "../../../../recorder/event-file.ts";
 import { systemScheduler } from "../../../../base/runtime/scheduler.ts";
 import { findSetAside } from "../../../../replica/storage/set-aside.ts";
 import type { ReportContext } from "../../context.ts";
@@ -77,9 +77,9 @@ async function answer(
   // Encode the events in batches, so that other work can run in between. The parts can simply be joined, because concatenated
   // protobuf messages of one type decode as a single message.
   const parts: Uint8Array[] = [];
-  for (let at = 0; at < newest.length && !call.ended; at += EVENTS_PER_TURN) {
+  for (let at = 0; at < newest.length && !call.ended; at += EVENTS_PER_ITERATION) {
     if (at > 0) await systemScheduler.turn(call);
-    const batch = newest.slice(at, at + EVENTS_PER_TURN);
+    const batch = newest.slice(at, at + EVENTS_PER_ITERATION);
     parts.push(encode({ events: batch.map(isRedacted ? redacted : withoutDetail) }));
   }
   const vitals = recorder.vitals(setAside);

@@ -38,7 +38,7 @@ import { answerInSlot } from "../reply-slots.ts";
 
 /** If a call's own count takes longer than this, the call is answered from the member's last periodic count, where possible. */
 const OWN_COUNT_TIMEOUT_MS = 1_200;
-/** The most counts in progress at a time. Each takes a slice of every turn of the event loop. */
+/** The most counts in progress at a time. Each takes a slice of every iteration of the event loop. */
 const COUNTS_MAX = 4;
 /** The most calls that count or wait to count. */
 const CALLS_MAX = 64;

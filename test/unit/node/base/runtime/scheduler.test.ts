@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { SharedScheduler } from "../../../../../node/base/runtime/scheduler.ts";
 import type { Caller } from "../../../../../src/base/fair-queue.ts";
 import { SLICE_MS } from "../../../../../src/mvcc/scheduler.ts";
 
-it("a hundred long reads share one slice in each turn, and neither another client nor upkeep waits for them", async () => {
+it("a hundred long reads share one slice in each iteration, and neither another client nor upkeep waits for them", async () => {
   let nowMs = 0;
   const scheduler = new SharedScheduler({ now: () => nowMs });
   const steps: string[] = [];
@@ -21,8 +21,8 @@ it("a hundred long reads share one slice in each turn, and neither another clien
   void work("u");
   while (steps.length < 306) {
     const before = steps.length;
-    await nextTurn();
-    assert.ok(steps.length - before <= 2, `${steps.length - before} steps in one turn`);
+    await nextIteration();
+    assert.ok(steps.length - before <= 2, `${steps.length - before} steps in one iteration`);
   }
   assert.equal(steps.slice(0, 10).join(""), "hbuhbuhbuh");
 });
@@ -34,7 +34,7 @@ it("reads run at once until they have used a slice, and again after the next one
   scheduler.spend(SLICE_MS / 2);
   assert.equal(scheduler.hasTimeLeft, false);
   await scheduler.turn();
-  await nextTurn();
+  await nextIteration();
   assert.equal(scheduler.hasTimeLeft, true);
 });
 

@@ -44,18 +44,18 @@ describe("a member", () => {
     });
   }
 
-  it("applies a batch of large entries in several turns, so that the first replies leave early", async () => {
+  it("applies a batch of large entries in several cycles, so that the first replies leave early", async () => {
     const { cluster, follower } = await withBacklog();
     await cluster.tick(2);
-    assert.deepEqual([follower.version("key"), follower.appliedInTurnMax], [12, 4]);
+    assert.deepEqual([follower.version("key"), follower.appliedInCycleMax], [12, 4]);
     await cluster.close();
   });
 
-  it("applies more in a turn if other work makes its turns so long that it falls behind", async () => {
+  it("applies more in a cycle if other work makes its cycles so long that it falls behind", async () => {
     const { cluster, follower } = await withBacklog();
-    follower.onTurnEnd = () => (cluster.nowMs += 200);
+    follower.onCycleEnd = () => (cluster.nowMs += 200);
     await cluster.tick(2);
-    assert.deepEqual([follower.version("key"), follower.appliedInTurnMax], [12, 8]);
+    assert.deepEqual([follower.version("key"), follower.appliedInCycleMax], [12, 8]);
     await cluster.close();
   });
 
@@ -66,7 +66,7 @@ describe("a member", () => {
       if (message.kind === "append" && message.to === follower.id)
         sent.push(...message.entries.map((entry) => new WeakRef(entry)));
     };
-    follower.onTurnEnd = () => {
+    follower.onCycleEnd = () => {
       if (follower.version("key") === 8) follower.loop.stop();
     };
     await cluster.tick(2);

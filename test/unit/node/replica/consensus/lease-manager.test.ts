@@ -240,12 +240,12 @@ describe("the lease manager", () => {
     await cluster.settle();
     assert.equal(next.loop.softState.role, "leader");
     cluster.heal();
-    // The lease expires here, and the new leader's heartbeat arrives before the next turn.
+    // The lease expires here, and the new leader's heartbeat arrives before the next cycle.
     cluster.nowMs += 100;
     manager.tick();
     assert.equal(manager.expiredCount, 1);
     next.loop.tick();
-    next.runTurns();
+    next.runCycles();
     await cluster.settle();
     assert.equal(next.machine.lessor.has(7n), true);
     await cluster.close();
@@ -397,9 +397,9 @@ describe("a renewal behind committed entries that the leader has not applied", (
     await cluster.settle();
     assert.deepEqual([revoked, leader.hasLease], [["applied"], true]);
     let renewed: Renewal[] = [];
-    member.onTurnEnd = (): void => {
+    member.onCycleEnd = (): void => {
       if (member.loop.softState.role !== "leader") return;
-      member.onTurnEnd = (): void => {};
+      member.onCycleEnd = (): void => {};
       assert.ok(leader.hasLease && member.loop.renewalBlockers.blocks(7n));
       renewed = watched(manager.renew(7n));
     };

@@ -52,7 +52,7 @@ describe("readers of the log", () => {
       const stream: LogStream = {
         heardAtMs: nowMs,
         onEvicted: () => void evicted.push(nowMs),
-        onTurn() {},
+        onCycle() {},
         onMark() {},
         onPing() {},
       };

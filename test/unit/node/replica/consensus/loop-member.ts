@@ -65,12 +65,12 @@ export class Cluster {
     return member;
   }
 
-  /** Runs turns until no member has one due. */
+  /** Runs cycles until no member has one due. */
   async settle(): Promise<void> {
     for (let quiet = 0; quiet < 3;) {
       await setImmediate();
       quiet++;
-      for (const member of this.members) if (member.runTurns()) quiet = 0;
+      for (const member of this.members) if (member.runCycles()) quiet = 0;
     }
   }
 
@@ -126,18 +126,18 @@ export class Member {
   readonly wal: Wal;
   /** Called when the role changes, as the lease manager is in a real member. */
   onRole: (leads: boolean) => void = () => {};
-  onTurnEnd: () => void = () => {};
+  onCycleEnd: () => void = () => {};
   onSnapshot: () => void = () => {
     throw new Error("these members send no snapshots");
   };
   onFatal: (error: unknown) => void = (error) => {
     throw error;
   };
-  /** How many turns have ended. */
-  turns = 0;
-  /** The most entries that were applied in one turn. */
-  appliedInTurnMax = 0;
-  /** Whether the last turn that was scheduled was not to wait for other requests. */
+  /** How many cycles have ended. */
+  cycles = 0;
+  /** The most entries that were applied in one cycle. */
+  appliedInCycleMax = 0;
+  /** Whether the last cycle that was scheduled was not to wait for other requests. */
   isDueAtOnce = false;
   #appliedBefore = 1;
   readonly #due: (() => void)[] = [];
@@ -211,18 +211,18 @@ export class Member {
         },
         onSoftState: ({ role }) => this.onRole(role === "leader"),
         installSnapshot: () => this.onSnapshot(),
-        endOfTurn: (applied) => {
-          this.turns++;
-          this.appliedInTurnMax = Math.max(this.appliedInTurnMax, applied - this.#appliedBefore);
+        endOfCycle: (applied) => {
+          this.cycles++;
+          this.appliedInCycleMax = Math.max(this.appliedInCycleMax, applied - this.#appliedBefore);
           this.#appliedBefore = applied;
-          this.onTurnEnd();
+          this.onCycleEnd();
         },
       },
       clock: { now: () => cluster.nowMs },
       logger: silentLogger,
       onFatal: (error) => this.onFatal(error),
-      soon: (turn, atOnce) => {
-        this.#due.push(turn);
+      soon: (cycle, atOnce) => {
+        this.#due.push(cycle);
         this.isDueAtOnce = atOnce;
       },
       applied: 1 as Index,
@@ -248,14 +248,14 @@ export class Member {
     });
   }
 
-  /** Runs the turns that are due. Returns false if there were none. */
-  runTurns(): boolean {
+  /** Runs the cycles that are due. Returns false if there were none. */
+  runCycles(): boolean {
     const due = this.#due.splice(0);
-    for (const turn of due) turn();
+    for (const cycle of due) cycle();
     return due.length > 0;
   }
 
-  get dueTurns(): number {
+  get dueCycles(): number {
     return this.#due.length;
   }
 

@@ -118,7 +118,7 @@ it("only light clients write while the store is full, and only so much", () => {
   const writers = new Writers();
   writers.add("heavy", 100, 100);
   const submitted: string[] = [];
-  for (let turn = 0; turn < 200; turn++) {
+  for (let cycle = 0; cycle < 200; cycle++) {
     writers.add("light", 1, 0);
     submitted.push(...writers.submit("lightClients"));
   }
@@ -132,7 +132,7 @@ it("a write that is larger than the limit in flight does not wait for a gap betw
   writers.submit();
   writers.add("large", 1, MIB + 1);
   const submitted: string[] = [];
-  for (let turn = 0; turn < 3; turn++) {
+  for (let cycle = 0; cycle < 3; cycle++) {
     writers.add("light", 1, 100);
     submitted.push(...writers.submit());
     writers.applyOldest();

@@ -8,16 +8,16 @@ import { EntryKind, type Index } from "../../../../../src/raft/types.ts";
 import { Cluster, type Ending, TIMEOUT_MS } from "./loop-member.ts";
 
 describe("the Raft loop of a single member", () => {
-  it("applies what is proposed and serves reads after it, many in one turn", async () => {
+  it("applies what is proposed and serves reads after it, many in one cycle", async () => {
     const cluster = await Cluster.of(1);
     const only = await cluster.elect(0);
     const puts = Array.from({ length: 50 }, (_, at) => only.put(`k${at}`));
     const read = only.read("k49");
-    assert.equal(only.dueTurns, 1, "all of it is one turn");
+    assert.equal(only.dueCycles, 1, "all of it is one cycle");
     await cluster.settle();
     assert.ok(puts.every((endings) => endings.join() === "applied"));
     assert.deepEqual(read.length, 1);
-    assert.deepEqual(only.read("k49").length, 0, "a read waits for its turn");
+    assert.deepEqual(only.read("k49").length, 0, "a read waits for its cycle");
     await cluster.settle();
     assert.equal(only.loop.proposals.count, 0);
     await cluster.close();
@@ -68,11 +68,11 @@ describe("the Raft loop of a single member", () => {
       passed.map((marks) => marks.passedAt(applied)),
       [50, 50, 50, 151],
     );
-    assert.equal(member.stats.proposalsPerTurn.count, 2);
+    assert.equal(member.stats.proposalsPerCycle.count, 2);
     await cluster.close();
   });
 
-  it("ends its turn after a few large entries that take long", async () => {
+  it("ends its cycle after a few large entries that take long", async () => {
     const cluster = await Cluster.of(1);
     const only = await cluster.elect(0);
     cluster.applyMs = 10;
@@ -82,31 +82,31 @@ describe("the Raft loop of a single member", () => {
     );
     await cluster.settle();
     assert.ok(puts.every((endings) => endings.join() === "applied"));
-    assert.ok(only.appliedInTurnMax <= 5, `${only.appliedInTurnMax} entries in one turn`);
+    assert.ok(only.appliedInCycleMax <= 5, `${only.appliedInCycleMax} entries in one cycle`);
     await cluster.close();
   });
 
-  it("ends its turn after one small entry that takes long", async () => {
+  it("ends its cycle after one small entry that takes long", async () => {
     const cluster = await Cluster.of(1);
     const only = await cluster.elect(0);
     cluster.applyMs = 65;
     for (let put = 0; put < 20; put++) only.put("key");
     await cluster.settle();
-    assert.deepEqual([only.version("key"), only.appliedInTurnMax], [20, 1]);
+    assert.deepEqual([only.version("key"), only.appliedInCycleMax], [20, 1]);
     await cluster.close();
   });
 
   it("holds clients' proposals when an eighth of the budget is in flight, and answers all in order", async () => {
     const cluster = await Cluster.of(1);
     const only = await cluster.elect(0);
-    const before = only.turns;
+    const before = only.cycles;
     const puts = Array.from({ length: 30 }, (_, at) => only.put(`k${at}`, "x".repeat(1_000)));
-    only.runTurns();
+    only.runCycles();
     const own = only.put("own", "", EntryKind.normal, false);
     await cluster.settle();
     assert.ok(puts.every((endings) => endings.join() === "applied"));
     assert.deepEqual(own, ["applied"]);
-    assert.ok(only.turns - before >= 30, "one at a time");
+    assert.ok(only.cycles - before >= 30, "one at a time");
     await cluster.close();
   });
 
@@ -307,14 +307,14 @@ describe("the Raft loops of three members", () => {
     await cluster.close();
   });
 
-  it("steps one tick per turn, after received messages, so that a blocked loop misses no heartbeat", async () => {
+  it("steps one tick per cycle, after received messages, so that a blocked loop misses no heartbeat", async () => {
     const cluster = await Cluster.of(3);
     const leader = await cluster.elect(0);
     await cluster.tick(1);
     const slow = cluster.member(1);
     const { term } = slow.loop.softState;
     for (let at = 0; at < 500; at++) slow.loop.tick();
-    assert.equal(slow.dueTurns, 1);
+    assert.equal(slow.dueCycles, 1);
     await cluster.settle();
     assert.equal(slow.loop.softState.leader, leader.id);
     assert.equal(slow.loop.softState.role, "follower");

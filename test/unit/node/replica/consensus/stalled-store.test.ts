@@ -78,7 +78,7 @@ for (const [what, command, value] of CASES) {
     const { cluster, member, disk } = await stalled(0);
     const endings = [member.propose(command), member.put("later")];
     await cluster.tick(30);
-    assert.deepEqual([endings.flat(), member.version("k0"), member.dueTurns], [[], 1, 0]);
+    assert.deepEqual([endings.flat(), member.version("k0"), member.dueCycles], [[], 1, 0]);
     assert.equal(member.loop.softState.role, "leader");
     disk.resolve();
     await cluster.settle();

@@ -6,9 +6,9 @@ import { after, describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
 import {
-  Admission,
-  type AdmissionContext,
-} from "../../../../../node/replica/disk-identity/admission.ts";
+  DiskIdentity,
+  type DiskIdentityContext,
+} from "../../../../../node/replica/disk-identity/disk-identity.ts";
 import { hasForgotten, judge } from "../../../../../node/replica/disk-identity/forgotten.ts";
 import { makeHandshake } from "../../../../../node/replica/peer/handshake.ts";
 import { DataDir, NO_FENCE } from "../../../../../node/replica/storage/data-dir.ts";
@@ -83,7 +83,7 @@ describe("a member that cannot record its first run, because its disk is full", 
       raftStatus: () => ({ leader: 0n, lastIndex: 100, membership: { voters: [] } }),
       loop: { applied: 100, termAt: () => 5 },
       config: { fsync: true },
-    } as unknown as AdmissionContext;
+    } as unknown as DiskIdentityContext;
     const disk = {
       runs: { count: 0, ids: [] },
       seen: { sightings: new Map(), settled: [], history: [] },
@@ -92,7 +92,7 @@ describe("a member that cannot record its first run, because its disk is full", 
       isBlank: false,
     };
     const errors: unknown[] = [];
-    const admission = new Admission(
+    const diskIdentity = new DiskIdentity(
       context,
       disk,
       () => assert.fail("dials"),
@@ -101,7 +101,7 @@ describe("a member that cannot record its first run, because its disk is full", 
     const answer = makeHandshake({ ...identity, memberId: 2n as MemberId }, identity.memberId, "");
     const sighting = { ...SEEN, run: 0, runId: 0n };
     for (; nowMs < 60_000; nowMs += 1_000)
-      admission.onHandshake({ ...answer, sighting, running: true });
+      diskIdentity.onHandshake({ ...answer, sighting, running: true });
     await setImmediate();
     assert.deepEqual(errors, []);
   });

@@ -80,7 +80,7 @@ describe("a comparison", () => {
     const peerOf = (id: bigint) => ({ ...own, ...peers[Number(id) - 2] });
     const members = [own, ...peers].map((_, at) => ({ id: BigInt(at + 1) }));
     const context = {
-      admission: { isApart: () => false },
+      diskIdentity: { isApart: () => false },
       identity: { memberId: 1n },
       logger: silentLogger,
       loop: { linearize: (read: { onReadable(): void }) => read.onReadable() },

@@ -60,11 +60,11 @@ async function leaders(
 }
 
 describe("lease renewals that a follower forwards", () => {
-  it("share one call in each event-loop turn, and each gets its own answer", async () => {
+  it("share one call in each event-loop iteration, and each gets its own answer", async () => {
     const { calls, asked } = await leaders(1);
     const leader = 0n as MemberId;
-    const turn = [3n, 1n, 2n].map((id) => calls.renewLease(leader, id));
-    assert.deepEqual(await Promise.all(turn), [3, 1, 2]);
+    const batch = [3n, 1n, 2n].map((id) => calls.renewLease(leader, id));
+    assert.deepEqual(await Promise.all(batch), [3, 1, 2]);
     assert.equal(await calls.renewLease(leader, 5n), 5);
     assert.deepEqual(asked, [[3, 1, 2], [5]]);
   });

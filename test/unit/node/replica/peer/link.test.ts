@@ -129,12 +129,12 @@ const heartbeat = (context: number): Message => ({
 });
 
 describe("a link", () => {
-  it("is active once the peer has answered, and sends all messages of an event-loop turn together", async () => {
+  it("is active once the peer has answered, and sends all messages of an event-loop iteration together", async () => {
     const { url, received } = await peer();
     const link = await linkTo(url);
     await until("the answer", 5_000, () => link.isActive);
     for (const context of [1, 2, 3]) link.send(heartbeat(context));
-    assert.equal(received.length, 1, "nothing leaves before the end of the turn");
+    assert.equal(received.length, 1, "nothing leaves before the end of the iteration");
     link.flush();
     await until("the messages", 5_000, () => received.length === 2);
     assert.deepEqual(

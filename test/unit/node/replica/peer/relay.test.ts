@@ -18,7 +18,7 @@ const IGNORED = {
 };
 
 for (const end of ["reset", "abort"]) {
-  it(`${end} leaves no stream at the peer, even in the turn that began the relay`, async (t) => {
+  it(`${end} leaves no stream at the peer, even in the iteration that began the relay`, async (t) => {
     let requests = 0;
     const open = () => ({ onMessage: () => requests++, onHalfClose() {}, onClose() {} });
     const server = new GrpcServer({

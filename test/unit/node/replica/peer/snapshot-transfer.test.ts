@@ -200,7 +200,7 @@ describe("a snapshot transfer", () => {
     await assert.rejects(send(2, undefined, files.above), { code: "corruption" });
   });
 
-  it("sends few small rows in each turn, so that writes need not wait for long", async (context) => {
+  it("sends few small rows in each iteration, so that writes need not wait for long", async (context) => {
     // To the sender, no other work takes any time, and a processor is always free.
     context.mock.method(performance, "now", () => 0);
     context.mock.method(ControlGroup.prototype, "runQueueMs", () => 0);

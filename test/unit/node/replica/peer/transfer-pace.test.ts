@@ -4,7 +4,7 @@ import { describe, it, type TestContext } from "node:test";
 import timers from "node:timers/promises";
 import { TransferPace } from "../../../../../node/replica/peer/transfer-pace.ts";
 
-/** What happens while the sender works on a chunk, during the turn that it gives to others, and while it sleeps. */
+/** What happens while the sender works on a chunk, during the iteration that it gives to others, and while it sleeps. */
 interface Round {
   readonly waitsBeforeMs?: number;
   readonly worksMs?: number;

@@ -200,7 +200,7 @@ describe("FileLogDevice", () => {
     }
   });
 
-  it("makes small writes to a fast disk on the event loop, right after the caller's turn", async () => {
+  it("makes small writes to a fast disk on the event loop, right after the caller's cycle", async () => {
     using directory = scratch();
     const threadChoice = fastDisk();
     const device = FileLogDevice.open({
@@ -213,7 +213,7 @@ describe("FileLogDevice", () => {
     let elsewhere = false;
     setImmediate(() => (elsewhere = true));
     const small = device.write("one", 0, pattern(4096, 1));
-    assert.equal(fs.readFileSync(path)[1], 0, "the caller's turn ends first");
+    assert.equal(fs.readFileSync(path)[1], 0, "the caller's cycle ends first");
     await small;
     assert.equal(elsewhere, false, "no other callback has run in between");
     assert.deepEqual(device.read("one", 0, 4096), pattern(4096, 1));

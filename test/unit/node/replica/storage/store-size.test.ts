@@ -36,7 +36,7 @@ describe("the size of the store", () => {
     fixture.purge("key", "kez");
     while (machine.store.isCompacting) {
       await space.maybeReclaim(disk);
-      await fixture.turns(1);
+      await fixture.iterations(1);
     }
     await space.maybeReclaim(disk);
     assert.deepEqual(removedAtRewrite, [200]);

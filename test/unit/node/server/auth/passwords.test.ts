@@ -45,12 +45,12 @@ describe("Passwords", () => {
 
   it("hashing does not block the event loop", async () => {
     const slow = new Passwords(10);
-    let turns = 0;
-    const timer = setInterval(() => turns++, 1);
+    let iterations = 0;
+    const timer = setInterval(() => iterations++, 1);
     await slow.hash("secret");
     clearInterval(timer);
     slow.close();
-    assert.ok(turns >= 5, `${turns} turns`);
+    assert.ok(iterations >= 5, `${iterations} iterations`);
   });
 
   it("drops the waiting requests of callers that have left, which makes room for others", async () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { tmpdir } from "node:os";
 import { describe, it } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import * as fc from "fast-check";
 
 import { LogReaders } from "../../../../../node/replica/consensus/log-readers.ts";
@@ -280,7 +280,7 @@ it("after any history, the log has what is needed and fits, and is within its al
         if (step === "peerAcknowledges" && transfer === null) raft.progress[0].match = last;
         if (step === "room") space.logRoomBytes = amount > 50 ? Infinity : amount * SMALL_SEGMENT;
         if (step === "wait") nowMs += 1_000;
-        await nextTurn();
+        await nextIteration();
 
         const [firstBefore, bytesBefore] = [wal.firstIndex(), wal.bytesOnDisk];
         const { durableIndex } = buffer;

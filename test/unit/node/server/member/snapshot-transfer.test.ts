@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { CatchUps } from "../../../../../node/replica/consensus/catch-ups.ts";
 import { SnapshotTransfer } from "../../../../../node/server/member/snapshot-transfer.ts";
 import type { SnapshotTransferContext } from "../../../../../node/server/member/snapshot-transfer.ts";
@@ -35,7 +35,7 @@ it("the log keeps the entry at which Raft continues after a snapshot, although t
   const transfer = new SnapshotTransfer(context, () => new Promise(() => {}));
   test.after(() => transfer.close());
   transfer.send({ to: PEER, term: 1, position: { index: 100 } } as SnapshotMessage);
-  await nextTurn();
+  await nextIteration();
   assert.equal(catchUps.firstNeeded(performance.now()), 100);
 });
 
@@ -43,7 +43,7 @@ it("Raft gets no snapshot whose sender was found to have another history during 
   const close = test.mock.fn();
   const transfer = new SnapshotTransfer({
     identity: { memberId: 1n },
-    admission: { isApart: (peer: bigint) => peer === PEER },
+    diskIdentity: { isApart: (peer: bigint) => peer === PEER },
     dataDir: { prepareStore: () => {} },
     machine: { members: { list: () => [] } },
     openMachine: async () => ({ buffer: {}, membership: () => ({}), close }),
@@ -60,7 +60,7 @@ it("Raft answers a leader whose snapshot is rejected because the member has rebu
   const members = { isRemoved: () => false };
   const transfer = new SnapshotTransfer({
     identity,
-    admission: { accepts: () => true },
+    diskIdentity: { accepts: () => true },
     dataDir: { space: { size: { free: Infinity } } },
     machine: {
       appliedIndex: 91,
@@ -96,7 +96,7 @@ it("a transfer that has taken most of the free space continues beside a store th
   const identity = { clusterId: 1n, memberId: 1n, idSeed: 1n } as Identity;
   const transfer = new SnapshotTransfer({
     identity,
-    admission: { accepts: () => true },
+    diskIdentity: { accepts: () => true },
     dataDir: { member, space: { size: { free: 900 } } },
     stats: new MemberStats(),
     machine: { appliedIndex: 1, members: { isRemoved: () => false } },

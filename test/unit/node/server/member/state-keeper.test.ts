@@ -1,4 +1,4 @@
-/** A member's state and its stand-in stay the same through the short disturbances of an election. */
+/** A member's state and its forwarding peer stay the same through the short disturbances of an election. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { StateKeeper } from "../../../../../node/server/member/state-keeper.ts";
@@ -15,7 +15,7 @@ function memberOf(context) {
   const world = { leader: LEADER, impairment: null, peers: new Map(), roundTrips: new Map() };
   const reads = [];
   const keeper = new StateKeeper({
-    admission: { problem: null, isApart: () => false },
+    diskIdentity: { problem: null, isApart: () => false },
     config: { electionMs: ELECTION_MS },
     fence: { isRaised: false },
     freshness: { error: null },
@@ -26,7 +26,7 @@ function memberOf(context) {
       isAnswering: (peer) => peer !== SELF,
       takesCalls: (peer) => peer !== world.gone,
       stateOf: (peer) => world.peers.get(peer) ?? "serving",
-      detourMs: (peer) => world.roundTrips.get(peer) ?? 1,
+      roundTripViaMs: (peer) => world.roundTrips.get(peer) ?? 1,
     },
     identity: { memberId: SELF },
     loop: { reads: { isStopped: false }, linearize: (read) => reads.push(read) },
@@ -42,13 +42,13 @@ function memberOf(context) {
     raftStatus: () => ({ suspended: new Set() }),
   });
   const catchUp = () => reads.splice(0).forEach((read) => read.onReadable());
-  /** Returns the different pairs of state and stand-in that the member has had in that time. */
+  /** Returns the different pairs of state and forwarding peer that the member has had in that time. */
   const run = (ms) => {
     const seen = new Set();
     for (const endMs = nowMs + ms; nowMs < endMs;) {
       nowMs += HEARTBEAT_MS;
       keeper.tick(nowMs, 0);
-      seen.add(`${keeper.own} ${keeper.standIn}`);
+      seen.add(`${keeper.own} ${keeper.forwardingPeer}`);
     }
     return [...seen];
   };
@@ -83,7 +83,7 @@ it("a new leader does not count as behind while its first commit is slow", (cont
   assert.deepEqual(run(5 * ELECTION_MS), ["serving null"]);
 });
 
-it("an impaired member keeps its stand-in through a leadership transfer between its peers", (context) => {
+it("an impaired member keeps its forwarding peer through a leadership transfer between its peers", (context) => {
   const { world, run } = memberOf(context);
   world.impairment = "disk";
   assert.deepEqual(run(ELECTION_MS), [`impaired ${LEADER}`]);
@@ -107,7 +107,7 @@ it("a member whose disk has recovered forwards its calls until it has caught up"
   assert.deepEqual(run(ELECTION_MS), ["serving null"]);
 });
 
-it("an impaired member whose stand-in was the leader and is gone forwards to a peer during the election", (context) => {
+it("an impaired member whose forwarding peer was the leader and is gone forwards to a peer during the election", (context) => {
   const { world, run } = memberOf(context);
   world.impairment = "disk";
   run(HEARTBEAT_MS);

@@ -108,7 +108,7 @@ describe("a flood of renewals on one stream", () => {
     const ends: string[] = [];
     const stream = openRenewals({ onMessage() {}, onEnd: (_, text) => ends.push(text) });
     t.after(() => stream.cancel(Status.cancelled));
-    // The lease does not exist, so no renewal is answered in this turn.
+    // The lease does not exist, so no renewal is answered in this iteration.
     const renewal = Buffer.from(encodeLeaseKeepAliveRequest({ id: 99n }));
     for (let count = 0; count < 510_000; count++) stream.write(renewal);
     assert.equal(ends.length, 0);

@@ -111,7 +111,7 @@ it("a paused list and a paused delete make room for others, and later get all th
   await assertAllFree();
 });
 
-it("a delete that gives way to a compaction says that it was applied, with a code that no client retries", async (t) => {
+it("a delete that is evicted for a compaction says that it was applied, with a code that no client retries", async (t) => {
   await fill("queue");
   const take = deleteRangeRequest({ ...prefix("queue"), prevKv: true });
   const remove = await begin(t, KV.deleteRange, take);
@@ -123,7 +123,7 @@ it("a delete that gives way to a compaction says that it was applied, with a cod
   await assertAllFree();
 });
 
-it("a frozen watcher of a large revision gives way to a compaction, and is not told that it was compacted", async (t) => {
+it("a frozen watcher of a large revision is evicted for a compaction, and is not told that it was compacted", async (t) => {
   await fill("queue");
   const raw = await connectRaw(member.endpoint);
   t.after(() => raw.close());

@@ -2,7 +2,7 @@
 /** However many calls ask for a reply that grows with the state, only a few are in progress, and clients take turns. */
 import assert from "node:assert/strict";
 import { after, before, it, type TestContext } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { timeToLive } from "../../../../../node/server/rpc/handlers/lease.ts";
 import { forwarding } from "../../../../../node/server/rpc/run-on-leader.ts";
 import { systemScheduler } from "../../../../../node/base/runtime/scheduler.ts";
@@ -110,7 +110,7 @@ it("a leader builds the lists for its peers in several turns", async () => {
     timeToLive.run(member.running.member, WITH_KEYS).then(() => built++),
   );
   await all[0];
-  await nextTurn();
+  await nextIteration();
   assert.ok(built < all.length);
   await Promise.all(all);
 });
@@ -128,7 +128,7 @@ function followSilentLeader({ mock }: TestContext) {
 it("a follower forwards few calls, lists apart from renewals, and none whose caller has left", async (t) => {
   const sent = followSilentLeader(t);
   const calls = [...times(200, () => begin(true)), ...times(200, () => begin(false))];
-  for (let turn = 0; turn < 50; turn++) await nextTurn();
+  for (let iteration = 0; iteration < 50; iteration++) await nextIteration();
   const counts = () =>
     ["large", "short"].map((name) => sent.filter(({ lane }) => lane === name).length);
   assert.deepEqual(counts(), [8, 128]);

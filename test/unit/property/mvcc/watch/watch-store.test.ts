@@ -64,8 +64,8 @@ const action = fc.oneof(
     stream,
   }),
   fc.record({ kind: fc.constant("cancel" as const), stream, watchId: fc.nat(3) }),
-  { weight: 3, arbitrary: fc.record({ kind: fc.constant("turn" as const) }) },
-  fc.record({ kind: fc.constant("settle" as const), turns: fc.integer({ min: 1, max: 4 }) }),
+  { weight: 3, arbitrary: fc.record({ kind: fc.constant("iteration" as const) }) },
+  fc.record({ kind: fc.constant("settle" as const), iterations: fc.integer({ min: 1, max: 4 }) }),
   fc.record({ kind: fc.constant("compact" as const), back: fc.nat(5) }),
 );
 type Action = typeof action extends fc.Arbitrary<infer Value> ? Value : never;
@@ -93,7 +93,7 @@ interface Watched {
   canceled: boolean;
 }
 
-/** Makes the store slow: reads take several turns in short slices, and every third previous value is on disk. */
+/** Makes the store slow: reads take several iterations in short slices, and every third previous value is on disk. */
 class SlowHistory implements History {
   readonly #store: Store;
   readonly #withheld = new WeakMap<object, Uint8Array>();
@@ -258,12 +258,12 @@ class World {
 
   async rest(): Promise<void> {
     this.store.flush();
-    // Value files may be read in the thread pool, which takes any number of turns.
+    // Value files may be read in the thread pool, which takes any number of iterations.
     const untilMs = performance.now() + 10_000;
     for (
-      let turn = 0;
-      turn < 5 || (this.store.slowWatcherCount > 0 && performance.now() < untilMs);
-      turn++
+      let iteration = 0;
+      iteration < 5 || (this.store.slowWatcherCount > 0 && performance.now() < untilMs);
+      iteration++
     ) {
       for (const sink of this.sinks) sink.drain();
       await testScheduler.turn();
@@ -387,12 +387,12 @@ async function perform(world: World, step: Action): Promise<void> {
       else world.store.requestProgress(own);
       break;
     }
-    case "turn":
+    case "iteration":
       world.store.flush();
       break;
     case "settle":
       world.store.flush();
-      for (let turn = 0; turn < step.turns; turn++) await testScheduler.turn();
+      for (let iteration = 0; iteration < step.iterations; iteration++) await testScheduler.turn();
       break;
     case "compact":
       world.compact(step.back);

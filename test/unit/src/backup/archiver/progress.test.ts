@@ -10,7 +10,7 @@ describe("an archiver", () => {
     const progress = new Progress(clock);
     clock.ms = 16 * MINUTE;
     assert.match(progress.stuck().join(), /has not tried to read the log/);
-    progress.onTurn();
+    progress.onLoopPass();
     assert.deepEqual(progress.stuck(), []);
   });
 
@@ -19,7 +19,7 @@ describe("an archiver", () => {
     const progress = new Progress(clock);
     const after = (minutes) => {
       clock.ms += minutes * MINUTE;
-      progress.onTurn();
+      progress.onLoopPass();
       return progress.stuck();
     };
     const hanging = Promise.withResolvers();

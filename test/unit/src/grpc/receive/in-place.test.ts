@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { it, type TestContext } from "node:test";
-import { setImmediate as turn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import * as tls from "node:tls";
 import { decryptInPlace, readInPlace } from "../../../../../src/grpc/receive/in-place.ts";
 import { issue, newAuthority } from "../../../../support/tls.ts";
@@ -31,7 +31,7 @@ it("a socket that is paused in the middle of a large request reads nothing until
   try {
     own?.resume();
     await until("a full read", 20_000, () => pausedAt > 0);
-    for (let turns = 0; turns < 20; turns++) await turn();
+    for (let iterations = 0; iterations < 20; iterations++) await nextIteration();
     assert.equal(bytes, pausedAt);
     own?.resume();
     await until("the rest is read", 20_000, () => bytes === SENT.length);
@@ -81,7 +81,7 @@ it("a TLS socket delivers its buffered bytes first, and the rest in one reused b
   assert.equal(await buffersOfDecrypted(t), 1);
 });
 
-it("a TLS socket that has used up the slice waits for the next turn, and loses nothing", async (t) => {
+it("a TLS socket that has used up the slice waits for the next iteration, and loses nothing", async (t) => {
   let [nowMs, reads, readsMax] = [1, 0, 0];
   t.mock.method(performance, "now", () => nowMs);
   await buffersOfDecrypted(t, () => {
@@ -89,7 +89,7 @@ it("a TLS socket that has used up the slice waits for the next turn, and loses n
     if (reads === 0) setImmediate(() => (reads = 0));
     readsMax = Math.max(readsMax, ++reads);
   });
-  assert.ok(readsMax <= 8, `${readsMax} records in one turn`);
+  assert.ok(readsMax <= 8, `${readsMax} records in one iteration`);
 });
 
 it("a TLS socket delivers everything as events in another version of Node", async (t) => {

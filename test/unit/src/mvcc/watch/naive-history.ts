@@ -184,8 +184,8 @@ export const scheduler: Scheduler = {
 };
 
 /** Waits until unsynced watchers have read everything that they can. */
-export async function settled(turns = 12): Promise<void> {
-  for (let turn = 0; turn < turns; turn++) await scheduler.turn();
+export async function settled(iterations = 12): Promise<void> {
+  for (let iteration = 0; iteration < iterations; iteration++) await scheduler.turn();
 }
 
 export function gate(): { readonly promise: Promise<void>; open: () => void } {

@@ -36,8 +36,8 @@ export class Setup {
     this.store.onChanges(this.history.revision, changes);
   }
 
-  /** Applies a log entry and ends the turn of the event loop. */
-  turn(...writes: readonly Write[]): void {
+  /** Applies a log entry and ends the cycle of the Raft loop. */
+  cycle(...writes: readonly Write[]): void {
     this.write(...writes);
     this.store.flush();
   }

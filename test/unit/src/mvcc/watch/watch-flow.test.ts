@@ -7,7 +7,7 @@ import { end, INTERVAL_MS, request, Setup } from "./watch-fixture.ts";
 describe("WatchStore, compaction", () => {
   it("a watcher that starts below the compact revision is created, then canceled with that revision", async () => {
     const setup = new Setup();
-    for (const value of ["1", "2", "3"]) setup.turn(["a", value]);
+    for (const value of ["1", "2", "3"]) setup.cycle(["a", value]);
     setup.history.compactRevision = 3;
     setup.watch("a", { startRevision: 2 });
     await settled();
@@ -17,7 +17,7 @@ describe("WatchStore, compaction", () => {
 
   it("a watcher is canceled if its revisions are compacted while it reads them (watch-5)", async () => {
     const setup = new Setup();
-    for (const value of ["1", "2", "3"]) setup.turn(["a", value]);
+    for (const value of ["1", "2", "3"]) setup.cycle(["a", value]);
     const held = gate();
     setup.history.gate = held.promise;
     setup.watch("a", { startRevision: 2 });
@@ -30,7 +30,7 @@ describe("WatchStore, compaction", () => {
 
   it("2000 watchers are each canceled once, and none is left (watch-6)", async () => {
     const setup = new Setup();
-    for (const value of ["1", "2", "3"]) setup.turn(["a", value]);
+    for (const value of ["1", "2", "3"]) setup.cycle(["a", value]);
     setup.history.compactRevision = 4;
     for (let at = 0; at < 2_000; at++) setup.watch("a", { startRevision: 2 });
     await settled(40);
@@ -53,7 +53,7 @@ describe("WatchStore, slow streams", () => {
     setup.sink.drain();
     const expected: string[] = [];
     for (let at = 0; at < 50; at++) {
-      setup.turn(["a", `${at}`]);
+      setup.cycle(["a", `${at}`]);
       expected.push(`a=${at}@${at + 2}`);
     }
     await settled();
@@ -72,7 +72,7 @@ describe("WatchStore, slow streams", () => {
     setup.watch("a");
     setup.sink.take();
     setup.sink.roomBytes = 0;
-    for (const value of ["1", "2"]) setup.turn(["a", value]);
+    for (const value of ["1", "2"]) setup.cycle(["a", value]);
     setup.history.compactRevision = 3;
     await settled();
     assert.deepEqual(setup.sink.take(), []);
@@ -87,7 +87,7 @@ describe("WatchStore, slow streams", () => {
       const setup = new Setup();
       setup.watch("a");
       setup.sink.bytesEach = 60;
-      for (let at = 0; at < 40; at++) setup.turn(["a", `${at}`]);
+      for (let at = 0; at < 40; at++) setup.cycle(["a", `${at}`]);
       const seen = setup.sink.eventsOf(0).length;
       setup.history.compactRevision = compact;
       setup.sink.bytesEach = 0;
@@ -113,21 +113,21 @@ describe("WatchStore, slow streams", () => {
       sink.bytesEach = 60;
       sink.drain();
     }
-    for (const value of ["1", "2", "3"]) setup.turn(["a", value]);
+    for (const value of ["1", "2", "3"]) setup.cycle(["a", value]);
     await settled();
     assert.deepEqual(setup.sink.take(), ["0 created 1", "0 events a=1@2"]);
     setup.sink.drain();
     await settled();
     assert.deepEqual(setup.sink.take(), ["0 events a=2@3 a=3@4"], "in one response");
     setup.sink.drain();
-    setup.turn(["a", "4"]);
-    assert.deepEqual(setup.sink.take(), ["0 events a=4@5"], "in the turn of the write");
+    setup.cycle(["a", "4"]);
+    assert.deepEqual(setup.sink.take(), ["0 events a=4@5"], "in the iteration of the write");
     assert.deepEqual(stalled.take(), ["0 created 1", "0 events a=1@2"]);
   });
 
   it("a long history is delivered in responses of about the limit, with complete revisions (watch-3)", async () => {
     const setup = new Setup(1_000);
-    for (let at = 0; at < 40; at++) setup.turn(["a", "x".repeat(90)], ["b", "x".repeat(90)]);
+    for (let at = 0; at < 40; at++) setup.cycle(["a", "x".repeat(90)], ["b", "x".repeat(90)]);
     setup.watch("a", { ...end("c"), startRevision: 2 });
     await settled(40);
     const sizes = setup.sink.responses.map(({ events }) => events.length);
@@ -146,7 +146,7 @@ describe("WatchStore, slow streams", () => {
       setup.sink.connectionQueuedBytes = queued;
       setup.sink.bytesEach = 16_384;
       setup.watch("a");
-      for (let at = 0; at < 80; at++) setup.turn(["a", `${at}`]);
+      for (let at = 0; at < 80; at++) setup.cycle(["a", `${at}`]);
       await settled();
       assert.equal(setup.sink.responses.length, (queued === 0 ? 1024 * 1024 : 65_536) / 16_384);
       while (setup.sink.eventsOf(0).length < 80) {
@@ -160,8 +160,8 @@ describe("WatchStore, slow streams", () => {
     const setup = new Setup();
     setup.watch("a", end("z"));
     setup.sink.bytesEach = 200;
-    setup.turn(["a", "0"]);
-    setup.turn(["a", "1"], ["b", "1"], ["c", "1"]);
+    setup.cycle(["a", "0"]);
+    setup.cycle(["a", "1"], ["b", "1"], ["c", "1"]);
     setup.sink.drain();
     await settled();
     assert.deepEqual(setup.sink.take().slice(1), ["0 events a=0@2", "0 events a=1@3 b=1@3 c=1@3"]);
@@ -185,7 +185,7 @@ describe("WatchStore, progress", () => {
 
   it("a progress request is not answered while a watcher is unsynced or waits for a future revision, or the stream is full", async () => {
     const setup = new Setup();
-    setup.turn(["a", "1"]);
+    setup.cycle(["a", "1"]);
     setup.watch("a", { startRevision: 2 });
     setup.store.requestProgress(setup.stream);
     assert.deepEqual(setup.sink.take(), ["0 created 2"]);
@@ -215,7 +215,7 @@ describe("WatchStore, progress", () => {
     assert.deepEqual(setup.sink.take(), []);
     setup.store.tick(INTERVAL_MS);
     setup.sink.take();
-    setup.turn(["b", "1"]);
+    setup.cycle(["b", "1"]);
     setup.sink.take();
     setup.store.tick(2 * INTERVAL_MS);
     assert.deepEqual(setup.sink.take(), ["0 progress 2"]);
@@ -251,14 +251,14 @@ describe("WatchStore, when a snapshot replaces the store", () => {
     setup.store.replaceHistory(installed);
     await settled();
     setup.store.requestProgress(setup.stream);
-    for (let at = 7; at <= 11; at++) setup.turn(["a", `${at}`]);
+    for (let at = 7; at <= 11; at++) setup.cycle(["a", `${at}`]);
     assert.deepEqual(setup.sink.take(), ["0 created 1", "0 events a=10@10", "0 events a=11@11"]);
   });
 
   it("a watcher continues where it was, and gets each event once and in order", async () => {
     const setup = new Setup();
     setup.watch("a");
-    setup.turn(["a", "2"]);
+    setup.cycle(["a", "2"]);
     setup.watch("a", { startRevision: 2 });
     const installed = new NaiveHistory();
     for (let at = 2; at <= 6; at++) installed.write(["a", `${at}`]);
@@ -270,7 +270,7 @@ describe("WatchStore, when a snapshot replaces the store", () => {
     setup.store.replaceHistory(installed);
     held.open();
     await settled();
-    setup.turn(["a", "7"]);
+    setup.cycle(["a", "7"]);
     const all = ["a=2@2", "a=3@3", "a=4@4", "a=5@5", "a=6@6", "a=7@7"];
     assert.deepEqual(setup.sink.eventsOf(0), all);
     assert.deepEqual(setup.sink.eventsOf(1), all);
@@ -289,7 +289,7 @@ describe("WatchStore, when a snapshot replaces the store", () => {
 
   it("nothing is read any more once the store is about to be closed", async () => {
     const setup = new Setup();
-    for (const value of ["1", "2", "3"]) setup.turn(["a", value]);
+    for (const value of ["1", "2", "3"]) setup.cycle(["a", value]);
     setup.watch("a", { startRevision: 2 });
     setup.store.stop();
     setup.history.readChanges = () => Promise.reject(new Error("a closed store is not used"));

@@ -37,7 +37,7 @@ describe("WatchStore, creating", () => {
     setup.watch("", end("\0"));
     setup.watch("");
     setup.sink.take();
-    setup.turn(["a", "1"], ["b", "1"], ["b\0", "1"], ["d", "1"], ["\0", "1"]);
+    setup.cycle(["a", "1"], ["b", "1"], ["b\0", "1"], ["d", "1"], ["\0", "1"]);
     assert.deepEqual(setup.sink.eventsOf(0), ["b=1@2"]);
     assert.deepEqual(setup.sink.eventsOf(1), ["b=1@2", "b\0=1@2"]);
     assert.deepEqual(setup.sink.eventsOf(2), ["d=1@2"]);
@@ -52,15 +52,15 @@ describe("WatchStore, crowds", () => {
     const setup = new Setup();
     for (let at = 0; at < WATCHERS; at++) setup.watch("a");
     setup.watch("b");
-    setup.turn(["a", "1"]);
+    setup.cycle(["a", "1"]);
     setup.sink.take();
     return setup;
   };
 
   it("events of a key with many watchers wait while these rest, and arrive together", async () => {
     const setup = crowd();
-    setup.turn(["a", "2"], ["b", "2"]);
-    setup.turn(["a", "3"]);
+    setup.cycle(["a", "2"], ["b", "2"]);
+    setup.cycle(["a", "3"]);
     assert.deepEqual(setup.sink.take(), [`${WATCHERS} events b=2@3`], "others do not wait");
     assert.equal(setup.store.backlog().pendingEvents, 2 * WATCHERS);
     setup.nowMs = 5;
@@ -72,7 +72,7 @@ describe("WatchStore, crowds", () => {
 
   it("a progress notification does not overtake them (watch-4)", () => {
     const setup = crowd();
-    setup.turn(["a", "2"]);
+    setup.cycle(["a", "2"]);
     assert.deepEqual(setup.sink.take(), []);
     setup.store.requestProgress(setup.stream);
     const log = setup.sink.take();
@@ -82,7 +82,7 @@ describe("WatchStore, crowds", () => {
 
   it("a progress request of another stream does not end their rest", () => {
     const setup = crowd();
-    setup.turn(["a", "2"]);
+    setup.cycle(["a", "2"]);
     setup.store.requestProgress(setup.store.open(setup.sink));
     const log = setup.sink.take();
     setup.store.requestProgress(setup.stream); // The clock stands still, so the rest would never end.
@@ -96,8 +96,8 @@ describe("WatchStore, preparing a client to resume", () => {
     const canResume = (compacted: number) => setup.store.prepareToResume(setup.stream, compacted);
     setup.watch("a");
     assert.equal(canResume(0), false, "etcd's client would get the last change before the watch");
-    setup.turn(["a", "1"]);
-    setup.turn(["b", "1"], ["c", "1"]);
+    setup.cycle(["a", "1"]);
+    setup.cycle(["b", "1"], ["c", "1"]);
     assert.deepEqual([canResume(3), canResume(4)], [true, false]);
     setup.watch("b", { startRevision: 2 });
     assert.deepEqual([canResume(2), canResume(3)], [true, false]);
@@ -107,7 +107,7 @@ describe("WatchStore, preparing a client to resume", () => {
     const setup = new Setup();
     setup.watch("a", { progressNotify: true });
     setup.watch("b");
-    setup.turn(["b", "1"]);
+    setup.cycle(["b", "1"]);
     setup.sink.take();
     assert.equal(setup.store.prepareToResume(setup.stream, 2), true);
     assert.deepEqual(setup.sink.take(), ["0 progress 2"]);
@@ -115,7 +115,7 @@ describe("WatchStore, preparing a client to resume", () => {
 });
 
 describe("WatchStore, delivering", () => {
-  it("all events of a turn are in one response, in order", () => {
+  it("all events of a cycle are in one response, in order", () => {
     const setup = new Setup();
     setup.watch("a", end("z"));
     setup.write(["a", "1"], ["b", "1"]);
@@ -128,8 +128,8 @@ describe("WatchStore, delivering", () => {
     const setup = new Setup();
     setup.watch("a", { noPut: true });
     setup.watch("a", { noDelete: true });
-    setup.turn(["a", "1"]);
-    setup.turn(["a", null]);
+    setup.cycle(["a", "1"]);
+    setup.cycle(["a", null]);
     assert.deepEqual(setup.sink.take().slice(2), ["1 events a=1@2", "0 events -a@3"]);
   });
 
@@ -139,10 +139,10 @@ describe("WatchStore, delivering", () => {
       setup.history.cold = cold;
       setup.watch("a", { prevKv: true });
       setup.watch("a");
-      setup.turn(["a", "1"]);
-      setup.turn(["a", "2"]);
-      setup.turn(["a", null]);
-      setup.turn(["a", "3"]);
+      setup.cycle(["a", "1"]);
+      setup.cycle(["a", "2"]);
+      setup.cycle(["a", null]);
+      setup.cycle(["a", "3"]);
       await settled();
       const expected = ["a=1@2", "a=2@3<a=1@2", "-a@4<a=2@3", "a=3@5"];
       assert.deepEqual(setup.sink.eventsOf(0), expected, `cold: ${cold}`);
@@ -153,16 +153,16 @@ describe("WatchStore, delivering", () => {
 
   it("a watcher reads the history from its start revision, then gets new events without a gap or a repeat (watch-2)", async () => {
     const setup = new Setup();
-    for (let at = 0; at < 5; at++) setup.turn(["a", `${at}`]);
+    for (let at = 0; at < 5; at++) setup.cycle(["a", `${at}`]);
     setup.history.revisionsMax = 2;
     const held = gate();
     setup.history.gate = held.promise;
     setup.watch("a", { startRevision: 3 });
     await settled();
-    setup.turn(["a", "5"]);
+    setup.cycle(["a", "5"]);
     held.open();
     await settled();
-    setup.turn(["a", "6"]);
+    setup.cycle(["a", "6"]);
     assert.deepEqual(setup.sink.eventsOf(0), [
       "a=1@3",
       "a=2@4",
@@ -176,7 +176,7 @@ describe("WatchStore, delivering", () => {
 
   it("a watch from the compact revision gets the delete at that revision and the put after it", async () => {
     const setup = new Setup();
-    for (const value of ["1", "2", "3", null, "5"]) setup.turn(["a", value]);
+    for (const value of ["1", "2", "3", null, "5"]) setup.cycle(["a", value]);
     setup.history.compactRevision = 5;
     setup.watch("a", { startRevision: 5 });
     await settled();
@@ -186,7 +186,7 @@ describe("WatchStore, delivering", () => {
   it("a watch from a future revision gets nothing before it", () => {
     const setup = new Setup();
     setup.watch("a", { startRevision: 4 });
-    for (const value of ["1", "2", "3", "4"]) setup.turn(["a", value]);
+    for (const value of ["1", "2", "3", "4"]) setup.cycle(["a", value]);
     assert.deepEqual(setup.sink.eventsOf(0), ["a=3@4", "a=4@5"]);
   });
 
@@ -201,13 +201,13 @@ describe("WatchStore, delivering", () => {
     assert.equal(ahead(), 10);
     setup.store.cancel(setup.stream, 2);
     assert.equal(ahead(), 1);
-    setup.turn(["a", "1"]);
+    setup.cycle(["a", "1"]);
     assert.equal(ahead(), null);
   });
 
   it("nothing is delivered after cancel or close, not even pending events (watch-6)", async () => {
     const setup = new Setup();
-    setup.turn(["a", "1"]);
+    setup.cycle(["a", "1"]);
     setup.watch("a", { startRevision: 2 });
     setup.watch("a");
     setup.write(["a", "2"]);
@@ -236,7 +236,7 @@ describe("WatchStore, delivering", () => {
 describe("WatchStore, failing", () => {
   it("an error while reading the history is fatal", async () => {
     const setup = new Setup();
-    setup.turn(["a", "1"]);
+    setup.cycle(["a", "1"]);
     setup.history.gate = Promise.reject(new Error("bad record"));
     setup.history.gate.catch(() => {});
     setup.watch("a", { startRevision: 2 });

@@ -1,4 +1,4 @@
-/** How many watchers one turn of the event loop visits. */
+/** How many watchers one iteration of the event loop visits. */
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { EventMemory } from "../../../../../src/mvcc/watch/event-memory.ts";
@@ -13,7 +13,7 @@ const MIB = 1024 * 1024;
 const RANGES = 500;
 const PUTS = Array.from({ length: 600 }, (_, at): Write => [`k${at}`, "v"]);
 
-/** Returns a function that waits for `isDone`, and fails if a turn has visited too many watchers since this call. */
+/** Returns a function that waits for `isDone`, and fails if an iteration has visited too many watchers since this call. */
 function limitVisits(t: TestContext): (isDone: () => boolean) => Promise<void> {
   // A mock would keep a record of each call.
   const wants = Reflect.get(Watcher.prototype, "wants");
@@ -24,8 +24,8 @@ function limitVisits(t: TestContext): (isDone: () => boolean) => Promise<void> {
   };
   t.after(() => (Watcher.prototype.wants = wants));
   return async (isDone) => {
-    for (let turn = 0; turn < 1_000; turn++) {
-      assert.ok(visits < 200_000, `${visits} visits in a turn`);
+    for (let iteration = 0; iteration < 1_000; iteration++) {
+      assert.ok(visits < 200_000, `${visits} visits in an iteration`);
       if (isDone()) return;
       visits = 0;
       await settled(1);
@@ -58,7 +58,7 @@ describe("WatchStore, overlapping ranges", () => {
     ["watchers that filter the events", { noPut: true }, 600, false],
     ["watchers of a future revision", { startRevision: 100 }, 600, false],
   ] as const) {
-    it(`a turn does bounded work for ${who}`, async (t) => {
+    it(`an iteration does bounded work for ${who}`, async (t) => {
       const setup = new Setup(MIB);
       const received = watchRanges(setup, options, perRevision);
       const until = limitVisits(t);
@@ -73,7 +73,7 @@ describe("WatchStore, overlapping ranges", () => {
   }
 
   for (const options of [{ noPut: true }, { prevKv: true }]) {
-    it(`a turn does bounded work for a large revision, with ${Object.keys(options).join()}`, async (t) => {
+    it(`an iteration does bounded work for a large revision, with ${Object.keys(options).join()}`, async (t) => {
       const { history, stream } = new Setup();
       history.write(...PUTS);
       history.write(...PUTS);
@@ -94,21 +94,21 @@ describe("WatchStore, overlapping ranges", () => {
     });
   }
 
-  it("a stream with few watchers gets its events in the turn of the write", () => {
+  it("a stream with few watchers gets its events in the iteration of the write", () => {
     const setup = new Setup(MIB);
     watchRanges(setup, {});
     const sink = new RecordingSink();
     const stream = setup.store.open(sink);
     for (const key of ["k599", "z"]) setup.store.create(stream, request(key));
-    setup.turn(...PUTS, ["z", "v"]);
+    setup.cycle(...PUTS, ["z", "v"]);
     assert.deepEqual(sink.log.slice(2), ["0 events k599=v@2", "1 events z=v@2"]);
   });
 
   it("a watcher that is slightly behind does not wait until those far behind reach it", async () => {
     const setup = new Setup(MIB);
     setup.history.revisionsMax = 1;
-    for (let at = 0; at < 50; at++) setup.turn(["a", "v"]);
-    setup.turn(["z", "v"]);
+    for (let at = 0; at < 50; at++) setup.cycle(["a", "v"]);
+    setup.cycle(["z", "v"]);
     setup.watch("a", { startRevision: 2 });
     setup.watch("z", { startRevision: 52 });
     await settled(5);

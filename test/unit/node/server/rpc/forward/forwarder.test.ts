@@ -24,7 +24,7 @@ it("a write that is canceled while it waits for room for its reply is answered, 
   assert.deepEqual(outcomes, [Status.cancelled]);
 });
 
-it("a write that is canceled in the turn in which it arrives is not forwarded", async () => {
+it("a write that is canceled in the iteration in which it arrives is not forwarded", async () => {
   const outcomes = [];
   const call = { ended: false, end: (status) => outcomes.push(status) };
   const forwarder = new Forwarder({ memory: {} });

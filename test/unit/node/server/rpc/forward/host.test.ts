@@ -1,4 +1,4 @@
-/** A forwarded call names its own user, so a stand-in takes it only from a member of its cluster. */
+/** A forwarded call names its own user, so a forwarding peer takes it only from a member of its cluster. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { makeHandshake } from "../../../../../../node/replica/peer/handshake.ts";
@@ -19,7 +19,7 @@ const from = (fields) => headWith({ handshake: { ...handshake, ...fields } });
 function outcomesOf(head) {
   const outcomes = [];
   const member = {
-    admission: { isApart: (id) => id === APART },
+    diskIdentity: { isApart: (id) => id === APART },
     forwarder: { hostedCount: 0 },
     identity,
     loop: { hasDurableMembers: true },
@@ -35,7 +35,7 @@ function outcomesOf(head) {
   return outcomes;
 }
 
-it("a stand-in serves the call of a peer", () => {
+it("a forwarding peer serves the call of a peer", () => {
   assert.deepEqual(outcomesOf(from({})), ["served"]);
 });
 
@@ -47,13 +47,13 @@ for (const [what, head, reason] of [
   ["from another cluster", from({ clusterId: 9n }), /belongs to cluster 9/],
   ["from a restored copy of the cluster", from({ incarnation: 9n }), /restored from another/],
   ["for another member", from({ to: 9n }), /asked for member 9/],
-  ["with the stand-in's own ID", from({ from: SELF }), /the ID of this member/],
+  ["with the forwarding peer's own ID", from({ from: SELF }), /the ID of this member/],
   ["from a removed member", from({ from: REMOVED }), /has been removed/],
   ["from a member with another history", from({ from: APART }), /different histories/],
   ["from a release that is too old", from({ version: "0.4.0" }), /runs Quorate 0\.4\.0/],
   ["in a later protocol", from({ protocolMin: 99, protocolMax: 99 }), /speaks peer protocol 99/],
 ] as const)
-  it(`a stand-in rejects a call ${what}`, () => {
+  it(`a forwarding peer rejects a call ${what}`, () => {
     const [outcome, ...more] = outcomesOf(head);
     assert.match(outcome, reason);
     assert.deepEqual(more, []);

@@ -88,13 +88,13 @@ it("a watcher ends as compacted only if its own member has compacted its positio
   assert.deepEqual([ended.onResponse(compacted), watchersOf(ended)], [[compacted], []]);
 });
 
-it("a watcher that the stand-in ends although it needs nothing compacted is not taken back", () => {
+it("a watcher that the forwarding peer ends although it needs nothing compacted is not taken back", () => {
   const foreign = response(0n, 0, { canceled: true, compactRevision: 10 });
   const trail = movedTrail();
   assert.deepEqual([trail.onResponse(foreign), watchersOf(trail)], [[foreign], []]);
 });
 
-it("a stream is overtaken while its own member has an event that the stand-in has not delivered", () => {
+it("a stream is overtaken while its own member has an event that the forwarding peer has not delivered", () => {
   const { history, store } = new Setup();
   const apply = (key) => {
     const [change] = history.write([key, ""]);
@@ -127,7 +127,7 @@ it("the renewals without a response are repeated", () => {
   assert.deepEqual(requestsOf(trail), [second, second]);
 });
 
-it("renewals continue as the user whom the stand-in has identified, because the token may have expired", () => {
+it("renewals continue as the user whom the forwarding peer has identified, because the token may have expired", () => {
   const trail = new RenewalTrail(streamPosition());
   trail.onAuthorized(streamPosition({ login: { user: "app", credential: Buffer.alloc(0) } }));
   assert.equal(trail.position().login?.user, "app");

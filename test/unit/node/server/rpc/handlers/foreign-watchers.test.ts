@@ -1,7 +1,7 @@
 /** When a watcher that is far ahead is canceled. The test decides when each linearizable read ends. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/promises";
 import { endForeignWatchers } from "../../../../../../node/server/rpc/handlers/foreign-watchers.ts";
 import { Setup } from "../../../../src/mvcc/watch/watch-fixture.ts";
 
@@ -30,7 +30,7 @@ function member() {
     },
     finishRead: async () => {
       reads.shift().onReadable();
-      await turn();
+      await nextIteration();
     },
   };
 }

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { it } from "node:test";
-import { Detours } from "../../../../../../node/server/rpc/routing/detours.ts";
+import { Routing } from "../../../../../../node/server/rpc/routing/routing.ts";
 import { ForwardedCall } from "../../../../../../node/server/rpc/forward/forwarded-call.ts";
 import { ReadFloor } from "../../../../../../node/server/rpc/forward/read-floor.ts";
 import { RestartGate } from "../../../../../../node/server/rpc/routing/restart-gate.ts";
@@ -75,12 +75,12 @@ const SITUATIONS = [
   ["leaderless", "crashed"],
   ["leaderless", "crashed", "overdue"],
   ["impaired", "stalled"],
-  ["impaired", "stalled", "no stand-in"],
+  ["impaired", "stalled", "no forwarding peer"],
   ["impaired", "stalled", "TLS only for clients"],
-  ["impaired", "no stand-in"],
+  ["impaired", "no forwarding peer"],
   ["impaired", "no leader"],
-  ["impaired", "no leader", "no stand-in"],
-  ["impaired", "lost stand-in"],
+  ["impaired", "no leader", "no forwarding peer"],
+  ["impaired", "lost forwarding peer"],
   ["impaired", "below floor"],
   ["serving", "below floor"],
   ["leaderless", "below floor"],
@@ -102,7 +102,7 @@ class Served extends Error {}
 
 function memberIn([own, ...circumstances], report) {
   const has = (circumstance) => circumstances.includes(circumstance);
-  const calls = has("no stand-in") ? "steer" : MEMBER_STATES[own].calls;
+  const calls = has("no forwarding peer") ? "steer" : MEMBER_STATES[own].calls;
   const serve = () => {
     report("serve");
     throw new Served();
@@ -111,7 +111,7 @@ function memberIn([own, ...circumstances], report) {
   const forward = () => report("forward");
   const impairment = { impaired: "disk", slow: "network", cutOff: "network" }[own] ?? null;
   const member = {
-    admission: { isAdmitted: true, problem: own === "outvoted" ? null : withheld },
+    diskIdentity: { isVerified: true, problem: own === "outvoted" ? null : withheld },
     authenticator: { scheme: { kind: "simple" } },
     config: {
       electionMs: has("overdue") ? 0 : 1e9,
@@ -144,13 +144,13 @@ function memberIn([own, ...circumstances], report) {
         return serve();
       },
     },
-    paths: { isDoubted: () => has("lost stand-in") },
+    paths: { isDoubted: () => has("lost forwarding peer") },
     states: {
       own,
       calls,
       keepsUp: own !== "behind" && !has("stalled"),
       lacksQuorum: has("no quorum"),
-      standIn: calls === "forward" ? PEER : null,
+      forwardingPeer: calls === "forward" ? PEER : null,
       reason: "the reason",
       withheld,
     },
@@ -160,10 +160,10 @@ function memberIn([own, ...circumstances], report) {
   };
   const lastRun = { mayBeBehind: has("crashed"), onCaughtUp() {} };
   member.restartGate = new RestartGate(member, { lastRun, hardState: { commit: 1 } });
-  member.restartGate.onTurn();
+  member.restartGate.onCycle();
   member.floor = new ReadFloor(member);
   if (has("below floor")) member.floor.raise(2, 0);
-  member.detours = new Detours(member);
+  member.routing = new Routing(member);
   return member;
 }
 

@@ -34,7 +34,7 @@ const MOVES_PER_TICK = 500;
 type UnaryMethod = Extract<Method, { kind: "unary" }>;
 type StreamMethod = Exclude<Method, UnaryMethod>;
 
-export class Detours {
+export class Routing {
   readonly #context: MoveContext;
   readonly #member: MemberFacts;
   readonly #held: HeldCalls;
@@ -45,7 +45,7 @@ export class Detours {
   readonly #fixedStreams = new Set<StreamCall>();
   /** The streams that have yet to be visited in this round. Null between rounds. */
   #streamsToMove: Iterator<MovingStream, undefined> | null = null;
-  /** Whether another round must follow, because the member has had a stand-in since this round began. */
+  /** Whether another round must follow, because the member has had a forwarding peer since this round began. */
   #isRoundDue = false;
   #rejectedCount = 0;
 
@@ -62,7 +62,7 @@ export class Detours {
     return this.#rejectedCount + this.#departures.endedCount;
   }
 
-  /** Opens a stream that moves to the stand-in and back whenever the member's state changes. */
+  /** Opens a stream that moves to the forwarding peer and back whenever the member's state changes. */
   openMoving(rpc: Rpc, call: StreamCall, open: OpenMovable): StreamReceiver {
     const facts = new ArrivedCall(this.#context, rpc, call, null);
     const stream = new MovingStream(this.#context, this.#member, facts, open, this.#onClosed);
@@ -71,7 +71,7 @@ export class Detours {
     return stream;
   }
 
-  /** Returns the method with the detours in front of it. */
+  /** Returns the method with routing in front of it. */
   guard(rpc: Rpc, method: Method): Method {
     return method.kind === "unary" ? this.#guardUnary(rpc, method) : this.#guardStream(rpc, method);
   }
@@ -87,8 +87,8 @@ export class Detours {
       if (!call.ended) call.end(Status.unavailable, this.#context.states.reason);
   }
 
-  /** Called at the end of each turn of the Raft loop. */
-  onTurn(): void {
+  /** Called at the end of each cycle of the Raft loop. */
+  onCycle(): void {
     this.#held.poll();
   }
 
@@ -96,11 +96,11 @@ export class Detours {
   tick(nowMs: number): void {
     this.#repeats.tick();
     this.#departures.tick(nowMs);
-    const hasStandIn = this.#context.states.standIn !== null;
-    this.#isRoundDue ||= hasStandIn;
+    const hasForwardingPeer = this.#context.states.forwardingPeer !== null;
+    this.#isRoundDue ||= hasForwardingPeer;
     if (this.#isRoundDue && this.#streamsToMove === null) {
       this.#streamsToMove = this.#streams.values();
-      this.#isRoundDue = hasStandIn;
+      this.#isRoundDue = hasForwardingPeer;
     }
     this.#moveNextStreams();
   }
@@ -149,7 +149,7 @@ export class Detours {
       if (route === "rejected") return IGNORE_ALL;
       if (route === "hold")
         return this.#held.holdStream(facts, context.memory.requests, () => dispatch(facts));
-      // A movable stream goes to the stand-in by itself.
+      // A movable stream goes to the forwarding peer by itself.
       if (facts.form === "movable") return method.open(facts.call);
       if (route === "serve") return this.#track(facts.call, method.open(facts.call));
       return context.forwarder.fixedStream(facts, () => dispatch(facts));
@@ -187,7 +187,7 @@ export class Detours {
     request: Uint8Array | null,
   ): "serve" | "hold" | "forward" | "rejected" {
     const { call } = facts;
-    if (facts.mayDetour) this.#departures.onCall(call);
+    if (facts.mayReroute) this.#departures.onCall(call);
     const route = routeCall(this.#member, facts);
     if (route === "serve" || route === "hold" || route === "forward") return route;
     if (route === "steer" && !this.#repeats.maybeReject(call, request)) {
@@ -195,7 +195,7 @@ export class Detours {
       return this.#routeOrReject(facts, request);
     }
     const { calls } = this.#member;
-    if (facts.mayDetour && calls !== "serve" && calls !== "hold") this.#rejectedCount++;
+    if (facts.mayReroute && calls !== "serve" && calls !== "hold") this.#rejectedCount++;
     this.#reject(facts, route, request);
     return "rejected";
   }

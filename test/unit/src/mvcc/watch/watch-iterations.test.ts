@@ -1,4 +1,4 @@
-/** How much one turn of the event loop delivers when there are many watchers. */
+/** How much one iteration of the event loop delivers when there are many watchers. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { settled, type Write } from "./naive-history.ts";
@@ -23,16 +23,16 @@ describe("WatchStore, many watchers", () => {
     ["a crowd", 1_000, 0],
     ["watchers that resume", 1_000, 1],
   ] as const) {
-    it(`one turn delivers only a few megabytes to ${who}`, async () => {
+    it(`one iteration delivers only a few megabytes to ${who}`, async () => {
       const setup = new Setup(MIB);
       const counts = tally(setup);
       for (let at = 0; at < watchers; at++) setup.watch("a", { startRevision });
-      setup.turn(["a", VALUE]);
-      for (let turn = 0; turn < 100; turn++) {
-        assert.ok(counts.bytes < 10 * MIB, `${counts.bytes} bytes in a turn`);
+      setup.cycle(["a", VALUE]);
+      for (let iteration = 0; iteration < 100; iteration++) {
+        assert.ok(counts.bytes < 10 * MIB, `${counts.bytes} bytes in an iteration`);
         counts.bytes = 0;
         setup.nowMs += 100;
-        if (turn === 3) setup.turn(["a", "later"]);
+        if (iteration === 3) setup.cycle(["a", "later"]);
         await settled(1);
       }
       assert.deepEqual(new Set(counts.events), new Set([2]));
@@ -44,7 +44,7 @@ describe("WatchStore, many watchers", () => {
     const counts = tally(setup);
     for (let at = 0; at < 1_000; at++) setup.watch("a");
     setup.watch("b");
-    setup.turn(["a", VALUE], ["b", "1"]);
+    setup.cycle(["a", VALUE], ["b", "1"]);
     assert.deepEqual(counts.events.slice(-2), [0, 1]);
   });
 
@@ -52,10 +52,10 @@ describe("WatchStore, many watchers", () => {
     const setup = new Setup(MIB);
     const counts = tally(setup);
     for (let at = 0; at < 1_000; at++) setup.watch("a", end("b"));
-    // The crowd rests after the first turn, so its events pile up.
-    setup.turn(["a", null]);
-    for (let turn = 0; turn < 4; turn++)
-      setup.turn(...Array.from({ length: 600 }, (_, at): Write => [`a${at}`, null]));
+    // The crowd rests after the first iteration, so its events pile up.
+    setup.cycle(["a", null]);
+    for (let iteration = 0; iteration < 4; iteration++)
+      setup.cycle(...Array.from({ length: 600 }, (_, at): Write => [`a${at}`, null]));
     setup.nowMs += 100;
     assert.equal(setup.store.backlog().pendingEvents, 0);
     await settled(100);

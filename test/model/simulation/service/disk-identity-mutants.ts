@@ -1,7 +1,7 @@
 /** Deliberate bugs in how members treat a disk that has forgotten, or that has another history. */
 import type { Mutant } from "./mutants.ts";
 
-export const ADMISSION_MUTANTS: Readonly<Record<string, Mutant>> = {
+export const DISK_IDENTITY_MUTANTS: Readonly<Record<string, Mutant>> = {
   "a member votes although it has forgotten": {
     file: "node/replica/disk-identity/forgotten.ts",
     find: "return lacksRun(disk, seen) || disk.term < seen.term || disk.lastIndex < seen.index;",
@@ -17,7 +17,7 @@ export const ADMISSION_MUTANTS: Readonly<Record<string, Mutant>> = {
     needs: ["mistakes"],
   },
   "a member with another history suspends a serving majority": {
-    file: "node/replica/disk-identity/admission.ts",
+    file: "node/replica/disk-identity/disk-identity.ts",
     find: "const verdict = this.#judge(theirs);",
     replace:
       "const verdict = this.#judge(theirs); if (hasForgotten(this.#standing(), sighting)) this.#suspend(sighting);",

@@ -6,12 +6,12 @@
  * Peers exchange handshakes when they connect, and then every second. Both reach the same verdict, because a handshake carries
  * the sender's standing, and its sighting of the receiver (`forgotten.ts`).
  *
- * The verdict can find two things, and `admission-rules.ts` decides what they mean for this member:
+ * The verdict can find two things, and `disk-identity-rules.ts` decides what they mean for this member:
  *
  * - A member is accused if its disk lacks something that a sighting shows.
  * - Two members stay apart if they may have different histories, that is, different entries under the same term and index.
  *
- * A starting member first waits for its peers, and is then admitted: it may exchange Raft messages. It is kept out instead while
+ * A starting member first waits for its peers, and is then verified: it may exchange Raft messages. It is kept out instead while
  * its history conflicts with that of the cluster.
  *
  * When a peer opens a stream, `rpc/peers/peer-service.ts` calls these methods in turn:
@@ -29,12 +29,12 @@ import { describePeer } from "../peer/calls.ts";
 import type { PeerDialer } from "../peer/dialer.ts";
 import type { Evidence } from "../peer/handshake.ts";
 import {
-  type AdmissionEffect,
-  type AdmissionInput,
-  type AdmissionState,
+  type DiskIdentityEffect,
+  type DiskIdentityInput,
+  type DiskIdentityState,
   hasMetPeers,
-  stepAdmission,
-} from "./admission-rules.ts";
+  stepDiskIdentity,
+} from "./disk-identity-rules.ts";
 import {
   duplicateMemberError,
   hasForgotten,
@@ -45,7 +45,7 @@ import {
 } from "./forgotten.ts";
 import { KnownPeer, RUNNING_MS } from "./known-peer.ts";
 import { OwnStanding, type StandingContext } from "./own-standing.ts";
-import { type DiskAtStart, Recollection, type RecollectionContext } from "./recollection.ts";
+import { type DiskAtStart, RunRecords, type RunRecordsContext } from "./run-records.ts";
 
 /**
  * A member's ID is contested while a peer is connected to another process with that ID. The member exits if that lasts this
@@ -55,22 +55,22 @@ const CONTESTED_MS_MAX = 10_000;
 /** The time limit for asking a peer for its member list. */
 const DESCRIBE_MS = 2_000;
 
-export type AdmissionContext = StandingContext & RecollectionContext;
+export type DiskIdentityContext = StandingContext & RunRecordsContext;
 
-export class Admission {
-  readonly #context: AdmissionContext;
+export class DiskIdentity {
+  readonly #context: DiskIdentityContext;
   readonly #dial: PeerDialer;
   readonly #onFatal: (error: unknown) => void;
-  readonly #recollection: Recollection;
+  readonly #runRecords: RunRecords;
   readonly #own: OwnStanding;
   readonly #peers = new Map<bigint, KnownPeer>();
   /** This member has never heard of a leader. It is either new, or has lost its whole disk. */
   #isBlank: boolean;
-  #state: AdmissionState = { kind: "meetingPeers" };
+  #state: DiskIdentityState = { kind: "meetingPeers" };
   #startedAtMs: number | null = null;
 
   constructor(
-    context: AdmissionContext,
+    context: DiskIdentityContext,
     diskAtStart: DiskAtStart,
     dial: PeerDialer,
     onFatal: (error: unknown) => void,
@@ -78,15 +78,15 @@ export class Admission {
     this.#context = context;
     this.#dial = dial;
     this.#onFatal = onFatal;
-    this.#recollection = new Recollection(context, diskAtStart);
-    this.#own = new OwnStanding(context, this.#recollection, diskAtStart);
+    this.#runRecords = new RunRecords(context, diskAtStart);
+    this.#own = new OwnStanding(context, this.#runRecords, diskAtStart);
     this.#isBlank = diskAtStart.isBlank;
     this.#updateOwnStanding();
   }
 
   /** While this is false, the member sends and receives no Raft messages. */
-  get isAdmitted(): boolean {
-    return this.#state.kind === "admitted" && !this.#recollection.isSuspensionUnsaved;
+  get isVerified(): boolean {
+    return this.#state.kind === "verified" && !this.#runRecords.isSuspensionUnsaved;
   }
 
   get isSuspended(): boolean {
@@ -110,12 +110,12 @@ export class Admission {
   }
 
   /**
-   * Returns the admission fields of a handshake for the peer `id`. `running` says that the sighted run of the peer is still
+   * Returns the disk identity fields of a handshake for the peer `id`. `running` says that the sighted run of the peer is still
    * connected. `reinstatement` tells a suspended peer which index it must apply to end its suspension.
    */
   evidenceFor(id: MemberId): Evidence {
     const { isRunning, runId, suspension } = this.#peer(id);
-    const sighting = this.#recollection.sightingOf(id);
+    const sighting = this.#runRecords.sightingOf(id);
     const isPeerSuspended = suspension !== 0n;
     const index = isPeerSuspended ? this.#context.loop.reinstatementOf(id) : null;
     return {
@@ -160,13 +160,13 @@ export class Admission {
   /** Called when the peer has answered a handshake, or could not be reached. */
   onTried(id: MemberId): void {
     this.#peer(id).isTried = true;
-    this.#maybeAdmit();
+    this.#maybeMarkVerified();
   }
 
   /** Returns why this member rejects the peer that sent `theirs` on `stream`, or an empty string if it accepts the peer. */
   meet(theirs: Handshake, stream: object): string {
     const refusal = this.#refusalOf(theirs);
-    // A peer that is not admitted yet is not recorded.
+    // A peer that is not verified yet is not recorded.
     if (refusal === "" && theirs.standing?.admitted === true) this.#hear(theirs, stream);
     return refusal;
   }
@@ -175,7 +175,7 @@ export class Admission {
   hears(theirs: Handshake, stream: object): boolean {
     if (!this.accepts(theirs)) return false;
     if (this.#peer(theirs.from).acceptedHandshake === theirs) return true;
-    // The peer was admitted after its handshake, or another stream has taken the place of this one.
+    // The peer was verified after its handshake, or another stream has taken the place of this one.
     if (this.#refusalOf(theirs) !== "") return false;
     this.#hear(theirs, stream);
     return true;
@@ -186,7 +186,7 @@ export class Admission {
     const { conflictingHandshake, memberListRequest } = this.#peer(from);
     // A blank member waits for the peer's member list, which may show that the member must be suspended.
     const awaitsMemberList = this.#isBlank && memberListRequest === "pending";
-    return this.isAdmitted && conflictingHandshake === null && !awaitsMemberList;
+    return this.isVerified && conflictingHandshake === null && !awaitsMemberList;
   }
 
   onStreamClosed(id: bigint, stream: object): void {
@@ -207,7 +207,7 @@ export class Admission {
   /** Called once the links are open. */
   start(): void {
     this.#startedAtMs = performance.now();
-    this.#maybeAdmit();
+    this.#maybeMarkVerified();
   }
 
   /** Called when the member learns of a leader. From then on the member may publish its client URLs, so it is no longer blank. */
@@ -220,7 +220,7 @@ export class Admission {
 
   /** Resolves once everything that was seen is saved. */
   async stop(): Promise<void> {
-    await this.#recollection.close();
+    await this.#runRecords.close();
   }
 
   /** Rechecks the peers, and does the work that waits for time or for Raft's progress. Called at each heartbeat. */
@@ -234,10 +234,10 @@ export class Admission {
         this.#setApart(peer.conflictingHandshake, this.#judge(peer.conflictingHandshake));
       this.#maybeAnnounceReinstatement(id, peer);
     }
-    this.#maybeAdmit();
+    this.#maybeMarkVerified();
     this.#updateOwnStanding();
     this.#own.tick();
-    this.#recollection.tick(nowMs);
+    this.#runRecords.tick(nowMs);
   }
 
   /** If this member leads and the peer's suspension may end, sends handshakes that say so, once for each suspension. */
@@ -260,24 +260,24 @@ export class Admission {
 
   #standing(): Standing {
     this.#updateOwnStanding();
-    return this.#own.describe(this.#state.kind === "admitted");
+    return this.#own.describe(this.#state.kind === "verified");
   }
 
   /** Returns the verdict on a handshake, or null if it has no standing. */
   #judge({ from, standing, sighting }: Handshake): Verdict | null {
     if (standing === null) return null;
     // Each member's standing is paired with what the other one has seen of it.
-    const seenOfPeer = this.#recollection.sightingOf(from);
+    const seenOfPeer = this.#runRecords.sightingOf(from);
     return judge({ standing: this.#standing(), seen: sighting }, { standing, seen: seenOfPeer });
   }
 
-  #step(input: AdmissionInput): void {
-    const { state, effects } = stepAdmission(this.#state, input);
+  #step(input: DiskIdentityInput): void {
+    const { state, effects } = stepDiskIdentity(this.#state, input);
     this.#state = state;
     for (const effect of effects) this.#carryOut(effect);
   }
 
-  #carryOut(effect: AdmissionEffect): void {
+  #carryOut(effect: DiskIdentityEffect): void {
     const { links, logger } = this.#context;
     switch (effect.kind) {
       case "announce":
@@ -288,7 +288,7 @@ export class Admission {
         return this.#suspend(effect.seen);
       case "settle":
         // Dismisses an accusation: sightings of that run no longer count against this member.
-        return this.#recollection.settleRun(effect.runId);
+        return this.#runRecords.settleRun(effect.runId);
     }
   }
 
@@ -319,7 +319,7 @@ export class Admission {
 
   /** Notes whether the peer is connected to another run of this member, and ends this process if that lasts too long. */
   #checkContested(peer: KnownPeer, { sighting, running: isSightedRunAlive }: Handshake): void {
-    const isThisRun = sighting?.runId === (this.#recollection.runs.ids.at(-1) ?? 0n);
+    const isThisRun = sighting?.runId === (this.#runRecords.runs.ids.at(-1) ?? 0n);
     peer.knowsThisRun ||= isThisRun;
     const nowMs = performance.now();
     const firstMs = peer.contested?.firstMs ?? nowMs;
@@ -336,7 +336,7 @@ export class Admission {
     if (peer.isDuplicatedBy(standing)) return duplicateMemberError(from).message;
     if (peer.conflictingHandshake !== null)
       return `${name} has another history than member ${this.#context.identity.memberId.toString(16)}`;
-    const seen = this.#recollection.sightingOf(from);
+    const seen = this.#runRecords.sightingOf(from);
     // A peer that has forgotten data is accepted only once it reports its suspension. A delayed handshake from before a known
     // suspension is rejected for the same reason.
     const mustBeSuspended = isAccused({ standing, seen }) || peer.isSuspendedInRunOf(standing);
@@ -375,17 +375,17 @@ export class Admission {
 
   #recordSighting(from: MemberId, standing: Standing): void {
     const { run, term, appliedIndex } = standing;
-    const seen = this.#recollection.sightingOf(from);
+    const seen = this.#runRecords.sightingOf(from);
     // The sighting keeps the highest applied index, unless the earlier sighting shows data that the peer's disk no longer has.
     const index = Math.max(appliedIndex, hasForgotten(standing, seen) ? 0 : (seen?.index ?? 0));
-    this.#recollection.recordSighting(from, { run, runId: runIdOf(standing), term, index });
+    this.#runRecords.recordSighting(from, { run, runId: runIdOf(standing), term, index });
   }
 
   /**
    * Ends the wait for the peers once each has answered or has proved unreachable, or after an election timeout. The wait
    * continues while this member's ID is contested.
    */
-  #maybeAdmit(): void {
+  #maybeMarkVerified(): void {
     if (hasMetPeers(this.#state) || this.#startedAtMs === null) return;
     if ([...this.#peers.values()].some(({ contested }) => contested !== null)) return;
     const { config, links } = this.#context;
@@ -413,7 +413,7 @@ export class Admission {
     void askingPeer.then((hasRunBefore) => {
       if (hasRunBefore && this.#isBlank) this.#suspend(null);
       peer.memberListRequest = "done";
-      this.#maybeAdmit();
+      this.#maybeMarkVerified();
     });
   }
 }

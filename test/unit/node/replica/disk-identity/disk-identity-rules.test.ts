@@ -1,11 +1,11 @@
-/** The states of admission, and the effects of each input. */
+/** The states of disk identity, and the effects of each input. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { stepAdmission } from "../../../../../node/replica/disk-identity/admission-rules.ts";
+import { stepDiskIdentity } from "../../../../../node/replica/disk-identity/disk-identity-rules.ts";
 import { handshake, sighting, standing } from "../../../../../src/api/gen/peer.ts";
 
 const MEETING = { kind: "meetingPeers" };
-const ADMITTED = { kind: "admitted" };
+const VERIFIED = { kind: "verified" };
 const minority = (hasMetPeers) => ({ kind: "keptOut", reason: "minority", hasMetPeers });
 const OVERRULED = { kind: "keptOut", reason: "conflictingEntry", hasMetPeers: true };
 
@@ -31,8 +31,8 @@ const CONFLICT = { kind: "contradiction", found: "otherHistory" };
 const GROWN = { voters: [1n, 2n, 3n, 4n, 5n], hasForgotten: true };
 
 for (const [claim, before, input, after, effects] of [
-  ["a member is admitted once it has met its peers", MEETING, MET, ADMITTED, ["announce"]],
-  ["a member is admitted only once", ADMITTED, MET, ADMITTED, []],
+  ["a member is verified once it has met its peers", MEETING, MET, VERIFIED, ["announce"]],
+  ["a member is verified only once", VERIFIED, MET, VERIFIED, []],
   [
     "meeting the peers does not let a minority in",
     minority(false),
@@ -40,10 +40,10 @@ for (const [claim, before, input, after, effects] of [
     minority(true),
     ["announce"],
   ],
-  ["one peer with another history changes nothing", ADMITTED, histories([2n]), ADMITTED, []],
-  ["a minority is kept out", ADMITTED, histories([2n, 3n]), minority(true), ["reportKeptOut"]],
+  ["one peer with another history changes nothing", VERIFIED, histories([2n]), VERIFIED, []],
+  ["a minority is kept out", VERIFIED, histories([2n, 3n]), minority(true), ["reportKeptOut"]],
   ["a minority is reported once", minority(true), histories([2n, 3n]), minority(true), []],
-  ["a member returns when its side has a majority", minority(true), histories([2n]), ADMITTED, []],
+  ["a member returns when its side has a majority", minority(true), histories([2n]), VERIFIED, []],
   [
     "a member that returns still has to meet its peers",
     minority(false),
@@ -53,52 +53,52 @@ for (const [claim, before, input, after, effects] of [
   ],
   [
     "the majority of an older disk yields to a cluster that has grown",
-    ADMITTED,
+    VERIFIED,
     histories([3n], GROWN),
     minority(true),
     ["suspend", "reportKeptOut"],
   ],
   [
     "a removed peer makes no member yield",
-    ADMITTED,
+    VERIFIED,
     histories([3n], { ...GROWN, removed: [3n] }),
-    ADMITTED,
+    VERIFIED,
     [],
   ],
-  ["a conflicting entry keeps a member out", ADMITTED, CONFLICT, OVERRULED, ["reportKeptOut"]],
+  ["a conflicting entry keeps a member out", VERIFIED, CONFLICT, OVERRULED, ["reportKeptOut"]],
   ["no majority undoes a conflicting entry", OVERRULED, histories([]), OVERRULED, []],
   [
     "lost entries suspend a member",
-    ADMITTED,
+    VERIFIED,
     { kind: "contradiction", found: "lostEntries" },
-    ADMITTED,
+    VERIFIED,
     ["suspend"],
   ],
   ["an accusation suspends a member", MEETING, accusation({}), MEETING, ["suspend"]],
   [
     "a member that has served settles an accusation",
-    ADMITTED,
+    VERIFIED,
     accusation({ hasServed: true }),
-    ADMITTED,
+    VERIFIED,
     ["settle"],
   ],
   [
     "entries that can be saved suspend a member that has served",
-    ADMITTED,
+    VERIFIED,
     accusation({ hasServed: true, lastIndex: 11 }),
-    ADMITTED,
+    VERIFIED,
     ["suspend"],
   ],
   [
     "a newer sighting suspends a member that has served",
-    ADMITTED,
+    VERIFIED,
     accusation({ hasServed: true, knowsThisRun: true }),
-    ADMITTED,
+    VERIFIED,
     ["suspend"],
   ],
   ["a sole voter is not suspended", MEETING, accusation({ voters: [1n] }), MEETING, ["settle"]],
 ])
   it(claim, () => {
-    const step = stepAdmission(before, input);
+    const step = stepDiskIdentity(before, input);
     assert.deepEqual([step.state, step.effects.map(({ kind }) => kind)], [after, effects]);
   });

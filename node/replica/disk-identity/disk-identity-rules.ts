@@ -1,6 +1,6 @@
 /**
  * Decides whether this member may exchange Raft messages. The decision is a pure function from a state and an input to the next
- * state and its effects. `admission.ts` collects the inputs and carries out the effects. `DESIGN.md` explains the rules.
+ * state and its effects. `disk-identity.ts` collects the inputs and carries out the effects. `DESIGN.md` explains the rules.
  *
  * A member that starts on an empty disk or on an older copy has forgotten data. It may even have another history than its peers:
  * other entries under the same terms and indexes. Members detect both cases from their handshakes. `forgotten.ts` describes their
@@ -15,13 +15,13 @@ import { majority } from "../../../src/raft/quorum.ts";
 import { hasForgotten } from "./forgotten.ts";
 import { hasReplaced, type Kinship } from "./history.ts";
 
-export type AdmissionState =
+export type DiskIdentityState =
   /**
    * The member waits for its peers. Otherwise it could form a quorum with a peer that does not know about its lost data, before a
    * peer that does know has answered.
    */
   | { readonly kind: "meetingPeers" }
-  | { readonly kind: "admitted" }
+  | { readonly kind: "verified" }
   | {
       readonly kind: "keptOut";
       /**
@@ -70,7 +70,7 @@ interface Histories {
   readonly isRemoved: (member: bigint) => boolean;
 }
 
-export type AdmissionInput =
+export type DiskIdentityInput =
   | PeersMet
   | Accusation
   | Histories
@@ -79,7 +79,7 @@ export type AdmissionInput =
    */
   | { readonly kind: "contradiction"; readonly found: Exclude<Contradiction, "impossible"> };
 
-export type AdmissionEffect =
+export type DiskIdentityEffect =
   /** Sends a new handshake to each peer. */
   | { readonly kind: "announce" }
   | { readonly kind: "reportKeptOut" }
@@ -88,24 +88,27 @@ export type AdmissionEffect =
   /** Dismisses an accusation: sightings of the run `runId` no longer count against this member. */
   | { readonly kind: "settle"; readonly runId: bigint };
 
-export interface AdmissionStep {
-  readonly state: AdmissionState;
-  readonly effects: readonly AdmissionEffect[];
+export interface DiskIdentityStep {
+  readonly state: DiskIdentityState;
+  readonly effects: readonly DiskIdentityEffect[];
 }
 
-const SUSPEND: AdmissionEffect = { kind: "suspend", seen: null };
-const REPORT_KEPT_OUT: AdmissionEffect = { kind: "reportKeptOut" };
+const SUSPEND: DiskIdentityEffect = { kind: "suspend", seen: null };
+const REPORT_KEPT_OUT: DiskIdentityEffect = { kind: "reportKeptOut" };
 
-export function hasMetPeers(state: AdmissionState): boolean {
-  return state.kind === "keptOut" ? state.hasMetPeers : state.kind === "admitted";
+export function hasMetPeers(state: DiskIdentityState): boolean {
+  return state.kind === "keptOut" ? state.hasMetPeers : state.kind === "verified";
 }
 
-export function stepAdmission(state: AdmissionState, input: AdmissionInput): AdmissionStep {
+export function stepDiskIdentity(
+  state: DiskIdentityState,
+  input: DiskIdentityInput,
+): DiskIdentityStep {
   switch (input.kind) {
     case "peersMet": {
       if (hasMetPeers(state)) return { state, effects: [] };
-      const next: AdmissionState =
-        state.kind === "keptOut" ? { ...state, hasMetPeers: true } : { kind: "admitted" };
+      const next: DiskIdentityState =
+        state.kind === "keptOut" ? { ...state, hasMetPeers: true } : { kind: "verified" };
       return { state: next, effects: [{ kind: "announce" }] };
     }
     case "accusation":
@@ -123,7 +126,7 @@ export function stepAdmission(state: AdmissionState, input: AdmissionInput): Adm
   }
 }
 
-function isKeptOutForGood(state: AdmissionState): boolean {
+function isKeptOutForGood(state: DiskIdentityState): boolean {
   return state.kind === "keptOut" && state.reason === "conflictingEntry";
 }
 
@@ -134,7 +137,7 @@ function isKeptOutForGood(state: AdmissionState): boolean {
  *   done so (`hasServed`), a suspension would undo nothing, and would only cost the cluster its quorum.
  * - The member is the sole voter, and is not suspended yet. It has no other voter to catch up with.
  */
-function answerAccusation(accusation: Accusation): AdmissionEffect {
+function answerAccusation(accusation: Accusation): DiskIdentityEffect {
   const { own, theirs, seen, kinship, self, hasServed, knowsThisRun } = accusation;
   const isSoleVoter = [...own.voters, ...votersOf(theirs, own)].every((id) => id === self);
   const peerHasMoreEntries =
@@ -159,7 +162,7 @@ function answerAccusation(accusation: Accusation): AdmissionEffect {
  *
  * A member that is kept out for a conflicting entry stays out in every case.
  */
-function compareSides(state: AdmissionState, histories: Histories): AdmissionStep {
+function compareSides(state: DiskIdentityState, histories: Histories): DiskIdentityStep {
   const { own, apart } = histories;
   const side = own.voters.filter((id) => !apart.some(({ from }) => from === id));
   const mustYieldToPeer = apart.some((theirs) => mustYield(histories, theirs, side));
@@ -168,7 +171,7 @@ function compareSides(state: AdmissionState, histories: Histories): AdmissionSte
   const effects = mustYieldToPeer && hasMajority ? [SUSPEND] : [];
   if (isKeptOutForGood(state)) return { state, effects };
   if (!mustYieldToPeer && hasMajority)
-    return { state: { kind: hasMetPeers(state) ? "admitted" : "meetingPeers" }, effects };
+    return { state: { kind: hasMetPeers(state) ? "verified" : "meetingPeers" }, effects };
   if (state.kind === "keptOut") return { state, effects };
   return {
     state: { kind: "keptOut", reason: "minority", hasMetPeers: hasMetPeers(state) },

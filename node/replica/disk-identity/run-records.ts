@@ -1,6 +1,6 @@
 /**
  * Holds and saves what a member remembers across restarts, so that it and its peers can detect an empty or outdated disk.
- * admission.ts and own-standing.ts make the decisions, and record them here. The file `RUNS` lists the member's own runs. The
+ * disk-identity.ts and own-standing.ts make the decisions, and record them here. The file `RUNS` lists the member's own runs. The
  * file `SEEN`, which is saved in the background, has four things:
  *
  * - A sighting of each peer.
@@ -47,12 +47,12 @@ export interface DiskAtStart {
   readonly isBlank: boolean;
 }
 
-export interface RecollectionContext extends Replica {
+export interface RunRecordsContext extends Replica {
   readonly dataDir: DataDir;
 }
 
-export class Recollection {
-  readonly #context: RecollectionContext;
+export class RunRecords {
+  readonly #context: RunRecordsContext;
   #runs: Runs;
   #seen: Seen;
   /** Matters only while the member is suspended. See `isSuspensionUnsaved`. */
@@ -62,7 +62,7 @@ export class Recollection {
   #saveDue: "never" | "later" | "now" = "never";
   #saving: Promise<void> | null = null;
 
-  constructor(context: RecollectionContext, { runs, seen, term, lastIndex }: DiskAtStart) {
+  constructor(context: RunRecordsContext, { runs, seen, term, lastIndex }: DiskAtStart) {
     this.#context = context;
     this.#runs = runs;
     this.#seen = seen;
