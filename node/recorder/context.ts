@@ -8,7 +8,7 @@ import type { SourceReader } from "../server/follow/source-reader.ts";
 import type { SuccessorWatch } from "../server/follow/successor-watch.ts";
 import type { Links } from "../replica/peer/links.ts";
 import type { DataDir } from "../replica/storage/data-dir.ts";
-import type { LogTimes } from "./log-times.ts";
+import type { LogTimes } from "../replica/storage/log-times.ts";
 import type { StoreSpace } from "../replica/storage/store-size.ts";
 import type { EventRecord } from "./event-record.ts";
 

@@ -33,7 +33,7 @@ import { listenAll } from "./http/listen.ts";
 import type { MemberLogger } from "../base/runtime/logger.ts";
 import { Authenticator } from "./auth/authenticator.ts";
 import { Member } from "./member/member.ts";
-import { Stalls } from "./member/stalls.ts";
+import { Stalls } from "../replica/upkeep/stalls.ts";
 import { connectionsFor, descriptorsFor, readSoftLimit } from "../base/runtime/process-limits.ts";
 import {
   RECLAIMER_TICK_MS,

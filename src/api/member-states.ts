@@ -1,7 +1,7 @@
 /**
  * The states of a running member, and what each state means for clients, readiness, the quorum, and leadership. The routing of
  * calls, membership changes, metrics, the `doctor` command, and the operator all read this table.
- * `node/server/member/state-keeper.ts` decides which state a member is in.
+ * `node/server/rpc/routing/state-keeper.ts` decides which state a member is in.
  */
 
 /**

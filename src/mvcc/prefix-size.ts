@@ -1,6 +1,6 @@
 /**
  * Keeps the exact size of the current versions under a prefix, for the size limits of prefixes
- * (node/server/rpc/handlers/prefix-limits.ts). The keys are added up only once, by a walk in key order that pauses to let writes
+ * (node/server/rpc/write/prefix-limits.ts). The keys are added up only once, by a walk in key order that pauses to let writes
  * through. A write adjusts the sum if the walk has already passed its key. Otherwise, the walk will find the key later.
  */
 import { type Key, prefixEnd } from "../base/bytes.ts";

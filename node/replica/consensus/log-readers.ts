@@ -2,7 +2,7 @@
  * Tracks the readers of the log, which are archives, standby clusters, and read replicas. Each reader receives the log on a
  * stream. A reader that gives a name is also remembered between its streams, and the log keeps the entries that such a named
  * reader has not acknowledged. It does so only for a limited time after the reader's last message, so that a reader that is gone
- * for good does not fill the disk. node/server/member/log-retention.ts limits the size of the log.
+ * for good does not fill the disk. node/replica/upkeep/log-retention.ts limits the size of the log.
  */
 
 /** A named reader is forgotten after it has sent nothing for this long. */

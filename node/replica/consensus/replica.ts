@@ -39,7 +39,7 @@ export interface States {
   readonly calls: CallHandling;
   /** The peer to which calls go; null unless they are forwarded. */
   readonly forwardingPeer: MemberId | null;
-  /** Whether the member applies entries within an election timeout. See `node/server/member/lag.ts`. */
+  /** Whether the member applies entries within an election timeout. See `node/server/rpc/routing/lag.ts`. */
   readonly keepsUp: boolean;
   /** Whether the member has known neither a leader nor a ready peer for longer than an election normally takes. */
   readonly lacksQuorum: boolean;

@@ -12,7 +12,7 @@
  *     ORIGIN                whether the store is a witness (origin.ts)
  *     DOUBT                 only if the store is outvoted, or must be kept when it is replaced (discard-store.ts)
  *   wal/                    the write-ahead log, unless --wal-dir puts it elsewhere
- *   times                   when the member had applied which entry of the log (node/recorder/log-times.ts)
+ *   times                   when the member had applied which entry of the log (node/replica/storage/log-times.ts)
  *   authors                 which user has made which revision (node/recorder/author-file.ts)
  *   events                  what has happened to the member (node/recorder/event-file.ts)
  *   usage                   what has filled the store in the last 30 days (node/recorder/usage-file.ts)

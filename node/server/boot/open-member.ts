@@ -30,7 +30,7 @@ import { explainDisk, fullDisk } from "../../replica/storage/disk-error.ts";
 import { RECOVERY_HINT } from "../../replica/integrity/damage.ts";
 import { LastRun } from "../../replica/storage/last-run.ts";
 import { markOriginal, Origin } from "../../replica/storage/origin.ts";
-import { LogTimes } from "../../recorder/log-times.ts";
+import { LogTimes } from "../../replica/storage/log-times.ts";
 import { savePeers, readPeers } from "../../replica/storage/peers-file.ts";
 import {
   endRebuildRequest,

@@ -11,16 +11,16 @@ import { QuorateError } from "../../../src/base/errors.ts";
 import type { WatchStore } from "../../../src/mvcc/watch/watch-store.ts";
 import { CommandField } from "../../../src/state-machine/command.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
-import { AutoCompaction } from "./auto-compaction.ts";
-import { DiskWatch, type DiskContext } from "./disk-watch.ts";
+import { AutoCompaction } from "../../replica/upkeep/auto-compaction.ts";
+import { DiskWatch, type DiskContext } from "../../replica/upkeep/disk-watch.ts";
 import type { ClusterVersion } from "../../replica/consensus/cluster-version.ts";
 import type { HealthMonitor } from "../../replica/consensus/health-monitor.ts";
 import type { LeaseManager } from "../../replica/consensus/lease-manager.ts";
-import type { PrefixLimits } from "../rpc/handlers/prefix-limits.ts";
-import type { SelfRemoval } from "./self-removal.ts";
+import type { PrefixLimits } from "../rpc/write/prefix-limits.ts";
+import type { SelfRemoval } from "../../replica/upkeep/self-removal.ts";
 import type { HeartbeatClock } from "./heartbeat-clock.ts";
-import type { LogRetention } from "./log-retention.ts";
-import { TimeKeeper, type TimeKeeperContext } from "./time-keeper.ts";
+import type { LogRetention } from "../../replica/upkeep/log-retention.ts";
+import { TimeKeeper, type TimeKeeperContext } from "../../replica/upkeep/time-keeper.ts";
 import { proposeInternal } from "../../replica/consensus/propose.ts";
 import type { Freshness } from "../follow/freshness.ts";
 import type { DiskIdentity } from "../../replica/disk-identity/disk-identity.ts";
@@ -35,7 +35,7 @@ import type { Forwarder } from "../rpc/forward/forwarder.ts";
 import { threadCpuMs } from "../../base/runtime/thread-cpu.ts";
 import type { Authors } from "../../recorder/authors.ts";
 import type { StoreSpace } from "../../replica/storage/store-size.ts";
-import type { StateKeeper } from "./state-keeper.ts";
+import type { StateKeeper } from "../rpc/routing/state-keeper.ts";
 
 interface TaskContext extends DiskContext, TimeKeeperContext {
   /** Protects the cluster from members that have forgotten data. */

@@ -8,7 +8,7 @@ import { AlarmType } from "../../../src/api/gen/maintenance.ts";
 import { IMPAIRMENTS } from "../../../src/api/impairments.ts";
 import { MEMBER_STATES } from "../../../src/api/member-states.ts";
 import { expose, exposeLabeled, type Sample, prefixed } from "../../../src/process/metrics.ts";
-import { lacksDiskSpace } from "../member/disk-watch.ts";
+import { lacksDiskSpace } from "../../replica/upkeep/disk-watch.ts";
 import { exposeBudgets } from "./budgets.ts";
 import type { Member } from "../member/member.ts";
 import type { SlowRequests } from "../../base/stats/slow-requests.ts";

@@ -10,7 +10,7 @@ import { REGISTRY } from "../../../src/reports/resource-key.ts";
 import { bytesOf, isRowOf, restOf } from "../../../src/reports/usage-tally.ts";
 import { expose, exposeLabeled, type Sample } from "../../../src/process/metrics.ts";
 import type { Member } from "../member/member.ts";
-import { shownPrefix } from "../rpc/handlers/prefix-limits.ts";
+import { shownPrefix } from "../rpc/write/prefix-limits.ts";
 import { BY_RESOURCE } from "../../recorder/usage.ts";
 
 const PREFIXES_MAX = 64;

@@ -148,6 +148,7 @@ const MEMBER: Program = {
     "replica/consensus/",
     "replica/disk-identity/",
     "replica/integrity/",
+    "replica/upkeep/",
     "server/auth/",
     "server/discovery/",
     "server/follow/",

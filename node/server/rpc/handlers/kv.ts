@@ -41,7 +41,7 @@ import type { Principal } from "../access/principal.ts";
 import { readOnlyTxn } from "../range/read-txn.ts";
 import { replyOp } from "../range/txn-response.ts";
 import type { Unary } from "../row.ts";
-import { admitAfterCatchUp, admitWrite, type Verdict } from "./admit-write.ts";
+import { admitAfterCatchUp, admitWrite, type Verdict } from "../write/admit.ts";
 import { answerWithHeader } from "../headers.ts";
 
 /** The memory of an operation or a comparison while its transaction waits. */

@@ -2,6 +2,7 @@
  * Decides what happens to a call before it reaches its handler. The decision is pure: `facts.ts` collects what it depends on, and
  * `routing.ts` carries it out. `src/api/member-states.ts` declares how a member handles calls in each state.
  */
+import type { GateState } from "../../../replica/upkeep/restart-gate.ts";
 import type { CallHandling } from "../../../../src/api/member-states.ts";
 
 export interface MemberFacts {
@@ -12,8 +13,7 @@ export interface MemberFacts {
   readonly hasWrongDisk: boolean;
   /** Whether a majority has other data than the member. Its log is intact. */
   readonly isOutvoted: boolean;
-  /** See `restart-gate.ts`. */
-  readonly gate: "closed" | "overdue" | "open";
+  readonly gate: GateState;
   /** Whether the member has yet to find out if a standby has taken over while it was down. */
   readonly mayBeReplaced: boolean;
   /** Whether streams get nothing from this member, or get it late. */

@@ -2,7 +2,7 @@
 import type { Mutant } from "./mutants.ts";
 
 const WINDOW = "src/backup/archiver/window.ts";
-const TIME_KEEPER = "node/server/member/time-keeper.ts";
+const TIME_KEEPER = "node/replica/upkeep/time-keeper.ts";
 const HAS_ITS_TIME = "a restore has the state of its time";
 
 export const ARCHIVE_MUTANTS: Readonly<Record<string, Mutant>> = {

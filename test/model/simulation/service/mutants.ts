@@ -83,7 +83,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     claim: "a lease lives as long as promised",
   },
   "a full disk ends a member when its cluster changes": {
-    file: "node/server/member/saved-peers.ts",
+    file: "node/replica/upkeep/saved-peers.ts",
     find: "if (!isDiskFull(error)) throw error;",
     replace: "throw error;",
     claim: "a process ends by itself only if its disk fails",
@@ -96,7 +96,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     claim: "a healed cluster serves again",
   },
   "a member answers once it has applied what it knows to be committed": {
-    file: "node/server/rpc/routing/restart-gate.ts",
+    file: "node/replica/upkeep/restart-gate.ts",
     find: "lastRun.mayBeBehind ? context.wal.lastIndex() : hardState.commit",
     replace: "hardState.commit",
     claim: "a member does not go back in time",
@@ -127,7 +127,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     needs: ["standby"],
   },
   "a member that lags refuses writes after its cluster was promoted": {
-    file: "node/server/rpc/handlers/admit-write.ts",
+    file: "node/server/rpc/write/admit.ts",
     find: "await linearize(context);",
     replace: "",
     claim: "one of two clusters takes writes",

@@ -7,7 +7,7 @@ import { it } from "node:test";
 import { Routing } from "../../../../../../node/server/rpc/routing/routing.ts";
 import { ForwardedCall } from "../../../../../../node/server/rpc/forward/forwarded-call.ts";
 import { ReadFloor } from "../../../../../../node/server/rpc/forward/read-floor.ts";
-import { RestartGate } from "../../../../../../node/server/rpc/routing/restart-gate.ts";
+import { RestartGate } from "../../../../../../node/replica/upkeep/restart-gate.ts";
 import { buildRouter } from "../../../../../../node/server/rpc/router.ts";
 import { MemoryAccount } from "../../../../../../src/base/memory-account.ts";
 import { StreamWatchdog } from "../../../../../../node/server/rpc/routing/stream-watchdog.ts";

@@ -1,9 +1,9 @@
 /** Keeps the file PEERS up to date, which has the peer URLs outside the store. */
 import type { Logger } from "../../../src/base/ports.ts";
 import type { Member } from "../../../src/state-machine/members.ts";
-import type { DataDir, Identity } from "../../replica/storage/data-dir.ts";
-import { isDiskFull } from "../../replica/storage/disk-error.ts";
-import { peersText, savePeers } from "../../replica/storage/peers-file.ts";
+import type { DataDir, Identity } from "../storage/data-dir.ts";
+import { isDiskFull } from "../storage/disk-error.ts";
+import { peersText, savePeers } from "../storage/peers-file.ts";
 
 interface PeersContext {
   readonly dataDir: DataDir;

@@ -6,7 +6,7 @@ import * as fc from "fast-check";
 
 import { LogReaders } from "../../../../../node/replica/consensus/log-readers.ts";
 import { CatchUps } from "../../../../../node/replica/consensus/catch-ups.ts";
-import { LogRetention } from "../../../../../node/server/member/log-retention.ts";
+import { LogRetention } from "../../../../../node/replica/upkeep/log-retention.ts";
 import { CopyProgress } from "../../../../../node/base/stats/copy-progress.ts";
 import { silentLogger } from "../../../../../src/base/ports.ts";
 import { putRequest } from "../../../../../src/api/gen/kv.ts";

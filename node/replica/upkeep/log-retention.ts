@@ -12,10 +12,10 @@
 import type { Logger } from "../../../src/base/ports.ts";
 import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
 import type { Index } from "../../../src/raft/types.ts";
-import type { LogReaders } from "../../replica/consensus/log-readers.ts";
-import type { DiskSpace } from "../../replica/storage/disk-space.ts";
-import { IndexCheckpoints } from "../../replica/storage/index-checkpoint.ts";
-import type { CatchUps } from "../../replica/consensus/catch-ups.ts";
+import type { LogReaders } from "../consensus/log-readers.ts";
+import type { DiskSpace } from "../storage/disk-space.ts";
+import { IndexCheckpoints } from "../storage/index-checkpoint.ts";
+import type { CatchUps } from "../consensus/catch-ups.ts";
 import type { CopyProgress } from "../../base/stats/copy-progress.ts";
 import type { Wal } from "../../../src/wal/wal.ts";
 

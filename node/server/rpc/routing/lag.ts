@@ -3,9 +3,9 @@
  * member has applied all that was committed before the read began. That covers every cause alike: the disk, the link, and a
  * backlog.
  */
-import { MEMBER_STATES } from "../../../src/api/member-states.ts";
-import { requestTimeoutMs } from "../../base/config/config.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
+import { MEMBER_STATES } from "../../../../src/api/member-states.ts";
+import { requestTimeoutMs } from "../../../base/config/config.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 
 /** A member stays late for this many election timeouts, because each change moves all of its watches. */
 const LATE_ELECTIONS = 3;

@@ -9,13 +9,12 @@
  *   entries are not known to be committed, the member must wait for a leader to commit or remove them.
  * - After damaged data was replaced by a peer's snapshot, the disk gives no bound, and the member waits for a linearizable read.
  */
-import { NO_MEMBER } from "../../../../src/raft/types.ts";
-import type { Wal } from "../../../../src/wal/wal.ts";
-import { requestTimeoutMs } from "../../../base/config/config.ts";
-import type { Replica } from "../../../replica/consensus/replica.ts";
-import type { DiskIdentity } from "../../../replica/disk-identity/disk-identity.ts";
-import type { LastRun } from "../../../replica/storage/last-run.ts";
-import type { MemberFacts } from "./route.ts";
+import { NO_MEMBER } from "../../../src/raft/types.ts";
+import type { Wal } from "../../../src/wal/wal.ts";
+import { requestTimeoutMs } from "../../base/config/config.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { DiskIdentity } from "../disk-identity/disk-identity.ts";
+import type { LastRun } from "../storage/last-run.ts";
 
 /** What the member found on its disk when it started. */
 interface FoundOnDisk {
@@ -24,6 +23,8 @@ interface FoundOnDisk {
   /** Whether the member's data was damaged, and a snapshot from a peer has replaced it. */
   readonly rebuilt: boolean;
 }
+
+export type GateState = "closed" | "overdue" | "open";
 
 interface GateContext extends Replica {
   readonly diskIdentity: DiskIdentity;
@@ -36,7 +37,7 @@ export class RestartGate {
   readonly #startedAtMs: number = performance.now();
   /** An upper bound on what the member had applied before this start; null if its disk does not tell. */
   #appliedMax: number | null;
-  #state: MemberFacts["gate"] = "closed";
+  #state: GateState = "closed";
 
   constructor(context: GateContext, { lastRun, hardState, rebuilt }: FoundOnDisk) {
     this.#context = context;
@@ -50,7 +51,7 @@ export class RestartGate {
    * "overdue" means that the member has not caught up in time. Diagnostic calls, such as Status and Snapshot, are then answered
    * from its current state.
    */
-  get state(): MemberFacts["gate"] {
+  get state(): GateState {
     return this.#state;
   }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { AutoCompaction } from "../../../../../node/server/member/auto-compaction.ts";
+import { AutoCompaction } from "../../../../../node/replica/upkeep/auto-compaction.ts";
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;

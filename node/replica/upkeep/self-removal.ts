@@ -10,8 +10,8 @@ import type { Logger } from "../../../src/base/ports.ts";
 import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
 import { majority } from "../../../src/raft/quorum.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
-import type { Identity } from "../../replica/storage/data-dir.ts";
-import { REMOVED_REFUSAL } from "../../replica/peer/handshake.ts";
+import type { Identity } from "../storage/data-dir.ts";
+import { REMOVED_REFUSAL } from "../peer/handshake.ts";
 
 export interface SelfRemovalContext {
   readonly identity: Identity;

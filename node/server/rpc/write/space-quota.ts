@@ -1,9 +1,9 @@
 /** Rejects writes that would exceed the space quota, and all writes while the disk is full. */
-import { API_ERRORS, type ApiError } from "../../../src/api/api-errors.ts";
-import { AlarmType } from "../../../src/api/gen/maintenance.ts";
-import { raiseAlarm } from "../../replica/consensus/raise-alarm.ts";
-import type { StoreSpace } from "../../replica/storage/store-size.ts";
-import { lacksDiskSpace, type DiskContext } from "./disk-watch.ts";
+import { API_ERRORS, type ApiError } from "../../../../src/api/api-errors.ts";
+import { AlarmType } from "../../../../src/api/gen/maintenance.ts";
+import { raiseAlarm } from "../../../replica/consensus/raise-alarm.ts";
+import type { StoreSpace } from "../../../replica/storage/store-size.ts";
+import { lacksDiskSpace, type DiskContext } from "../../../replica/upkeep/disk-watch.ts";
 
 interface QuotaContext extends DiskContext {
   readonly space: StoreSpace;

@@ -2,8 +2,8 @@
 import { encodeMemberAttributes } from "../../../src/api/gen/command.ts";
 import { CommandField } from "../../../src/state-machine/command.ts";
 import { NO_MEMBER } from "../../../src/raft/types.ts";
-import { proposeInternal } from "../../replica/consensus/propose.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
+import { proposeInternal } from "../consensus/propose.ts";
+import type { Replica } from "../consensus/replica.ts";
 
 const RETRY_MS = 1_000;
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { SelfRemoval } from "../../../../../node/server/member/self-removal.ts";
+import { SelfRemoval } from "../../../../../node/replica/upkeep/self-removal.ts";
 import type { Identity } from "../../../../../node/replica/storage/data-dir.ts";
 import { MembershipChangeKind, storedMember } from "../../../../../src/api/gen/command.ts";
 import { silentLogger } from "../../../../../src/base/ports.ts";

@@ -7,9 +7,9 @@
  */
 import { MARK_DELAY_MS_MAX } from "../../../src/api/log-marks.ts";
 import { NO_MEMBER } from "../../../src/raft/types.ts";
-import type { LogReaders } from "../../replica/consensus/log-readers.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
-import type { LogTimes } from "../../recorder/log-times.ts";
+import type { LogReaders } from "../consensus/log-readers.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { LogTimes } from "../storage/log-times.ts";
 
 /** A moment by both clocks. The monotonic clock may stand still while the machine is suspended, and the wall clock may be set. */
 interface Moment {

@@ -20,18 +20,18 @@
  * ```
  */
 import { open, readFile } from "node:fs/promises";
-import type { LogMark } from "../../src/api/gen/log.ts";
-import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
-import type { Logger } from "../../src/base/ports.ts";
-import { crc32c } from "../../src/base/checksum.ts";
-import { replaceFile } from "../../src/process/replace-file.ts";
-import type { DiskSpace } from "../replica/storage/disk-space.ts";
+import type { LogMark } from "../../../src/api/gen/log.ts";
+import { MARK_DELAY_MS_MAX } from "../../../src/api/log-marks.ts";
+import type { Logger } from "../../../src/base/ports.ts";
+import { crc32c } from "../../../src/base/checksum.ts";
+import { replaceFile } from "../../../src/process/replace-file.ts";
+import type { DiskSpace } from "./disk-space.ts";
 import {
   findKept,
   type KeptStretches,
   type KeptLimits,
   type VersionIndex,
-} from "./kept-stretches.ts";
+} from "../../recorder/kept-stretches.ts";
 
 const MARK_BYTES = 32;
 const REVISION_OFFSET = 8;

@@ -9,23 +9,23 @@
  *    is behind, provided that it does not lead and some peer is ready.
  * 3. Once the read succeeds without an impairment, the member has caught up, and needs no forwarding peer.
  */
-import { OUTVOTED } from "../../../src/api/boot.ts";
-import { describeImpairment } from "../../../src/api/impairments.ts";
+import { OUTVOTED } from "../../../../src/api/boot.ts";
+import { describeImpairment } from "../../../../src/api/impairments.ts";
 import {
   type CallHandling,
   MEMBER_STATES,
   type MemberState,
-} from "../../../src/api/member-states.ts";
-import { type MemberId, NO_MEMBER } from "../../../src/raft/types.ts";
-import type { HealthMonitor } from "../../replica/consensus/health-monitor.ts";
-import type { Replica, States } from "../../replica/consensus/replica.ts";
-import type { Freshness } from "../follow/freshness.ts";
-import type { DiskIdentity } from "../../replica/disk-identity/disk-identity.ts";
-import type { Fence } from "../../replica/integrity/fence.ts";
-import type { RestartGate } from "../rpc/routing/restart-gate.ts";
-import { majority } from "../../../src/raft/quorum.ts";
-import type { Links } from "../../replica/peer/links.ts";
-import type { PathChecks } from "../../replica/peer/path-checks.ts";
+} from "../../../../src/api/member-states.ts";
+import { type MemberId, NO_MEMBER } from "../../../../src/raft/types.ts";
+import type { HealthMonitor } from "../../../replica/consensus/health-monitor.ts";
+import type { Replica, States } from "../../../replica/consensus/replica.ts";
+import type { Freshness } from "../../follow/freshness.ts";
+import type { DiskIdentity } from "../../../replica/disk-identity/disk-identity.ts";
+import type { Fence } from "../../../replica/integrity/fence.ts";
+import type { RestartGate } from "../../../replica/upkeep/restart-gate.ts";
+import { majority } from "../../../../src/raft/quorum.ts";
+import type { Links } from "../../../replica/peer/links.ts";
+import type { PathChecks } from "../../../replica/peer/path-checks.ts";
 import { Lag } from "./lag.ts";
 
 /**

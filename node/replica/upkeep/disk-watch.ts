@@ -4,9 +4,9 @@
  * - The log or the store has to wait for space (`isWaitingForDiskSpace`). A leader then transfers its leadership.
  */
 import type { Wal } from "../../../src/wal/wal.ts";
-import { transferLeadershipAway } from "../../replica/consensus/leadership-transfer.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
-import type { DataDir } from "../../replica/storage/data-dir.ts";
+import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { DataDir } from "../storage/data-dir.ts";
 
 /**
  * How long a leader without space waits before each leadership transfer, in election timeouts. The wait is long, because the

@@ -24,24 +24,24 @@ import type {
   SnapshotPosition,
   Term,
 } from "../../../src/raft/types.ts";
-import type { DataDir, Identity } from "../../replica/storage/data-dir.ts";
-import type { Fence } from "../../replica/integrity/fence.ts";
-import { discardStore, doubtStore, markOutvoted } from "../../replica/storage/discard-store.ts";
-import { refusalForRoom, roomForSnapshot } from "../../replica/storage/snapshot-room.ts";
-import type { Origin } from "../../replica/storage/origin.ts";
-import type { RaftLoop } from "../../replica/consensus/raft-loop.ts";
-import type { DiskIdentity } from "../../replica/disk-identity/disk-identity.ts";
+import type { DataDir, Identity } from "../storage/data-dir.ts";
+import type { Fence } from "../integrity/fence.ts";
+import { discardStore, doubtStore, markOutvoted } from "../storage/discard-store.ts";
+import { refusalForRoom, roomForSnapshot } from "../storage/snapshot-room.ts";
+import type { Origin } from "../storage/origin.ts";
+import type { RaftLoop } from "../consensus/raft-loop.ts";
+import type { DiskIdentity } from "../disk-identity/disk-identity.ts";
 import type { CopyProgress } from "../../base/stats/copy-progress.ts";
 import type { MemberStats } from "../../base/stats/stats.ts";
-import type { PeerCalls } from "../../replica/peer/calls.ts";
-import type { PeerConnector } from "../../replica/peer/dialer.ts";
-import { makeHandshake, refusalOf } from "../../replica/peer/handshake.ts";
-import { SNAPSHOT_FORMAT } from "../../replica/peer/snapshot-format.ts";
-import { SnapshotInbox } from "../../replica/peer/snapshot-inbox.ts";
-import type { SnapshotTarget } from "../../replica/peer/snapshot-receiver.ts";
-import { sendSnapshot } from "../../replica/peer/send-snapshot.ts";
+import type { PeerCalls } from "../peer/calls.ts";
+import type { PeerConnector } from "../peer/dialer.ts";
+import { makeHandshake, refusalOf } from "../peer/handshake.ts";
+import { SNAPSHOT_FORMAT } from "../peer/snapshot-format.ts";
+import { SnapshotInbox } from "../peer/snapshot-inbox.ts";
+import type { SnapshotTarget } from "../peer/snapshot-receiver.ts";
+import { sendSnapshot } from "../peer/send-snapshot.ts";
 import type { OnTransferEnd, TransferOutcome } from "../../base/stats/transfer-stats.ts";
-import type { CatchUps } from "../../replica/consensus/catch-ups.ts";
+import type { CatchUps } from "../consensus/catch-ups.ts";
 
 const POLL_INSTALL_MS = 10;
 /**

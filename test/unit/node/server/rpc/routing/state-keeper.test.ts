@@ -1,8 +1,8 @@
 /** A member's state and its forwarding peer stay the same through the short disturbances of an election. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { StateKeeper } from "../../../../../node/server/member/state-keeper.ts";
-import { NO_MEMBER } from "../../../../../src/raft/types.ts";
+import { StateKeeper } from "../../../../../../node/server/rpc/routing/state-keeper.ts";
+import { NO_MEMBER } from "../../../../../../src/raft/types.ts";
 
 const [SELF, LEADER, OTHER] = [1n, 2n, 3n];
 const HEARTBEAT_MS = 100;

@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
-import type { VersionIndex } from "../../../../node/recorder/kept-stretches.ts";
-import { LogTimes } from "../../../../node/recorder/log-times.ts";
-import { type Logger, silentLogger } from "../../../../src/base/ports.ts";
+import type { VersionIndex } from "../../../../../node/recorder/kept-stretches.ts";
+import { LogTimes } from "../../../../../node/replica/storage/log-times.ts";
+import { type Logger, silentLogger } from "../../../../../src/base/ports.ts";
 
 const MARK_BYTES = 32;
 const ROOMY = { fits: () => true };
