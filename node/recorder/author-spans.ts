@@ -11,7 +11,11 @@
  * A name encodes an author as the digit of the ChangeCause followed by the user, such as `1alice`.
  */
 import type { ChangeAuthor } from "../../src/api/gen/history.ts";
-import { type KeptStretches, positionOf, type Stretches } from "./kept-stretches.ts";
+import {
+  type KeptStretches,
+  positionOf,
+  type Stretches,
+} from "../replica/storage/kept-stretches.ts";
 
 export const SPAN_BYTES = 12;
 /** The offsets of the second and third field of a span. */

@@ -19,7 +19,7 @@ import {
   type ConfirmingLog,
 } from "./author-file.ts";
 import { AuthorSpans } from "./author-spans.ts";
-import { findKept, type KeptLimits, type VersionIndex } from "./kept-stretches.ts";
+import { findKept, type KeptLimits, type VersionIndex } from "../replica/storage/kept-stretches.ts";
 
 /**
  * How many spans pruning keeps: at least the newest one, up to 512 Ki recent spans (since the last compaction), and up to 512 Ki

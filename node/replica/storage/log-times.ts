@@ -31,7 +31,7 @@ import {
   type KeptStretches,
   type KeptLimits,
   type VersionIndex,
-} from "../../recorder/kept-stretches.ts";
+} from "./kept-stretches.ts";
 
 const MARK_BYTES = 32;
 const REVISION_OFFSET = 8;

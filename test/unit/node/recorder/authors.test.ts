@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import type { ConfirmingLog } from "../../../../node/recorder/author-file.ts";
 import { AuthorSpans, SPAN_BYTES, SPANS_MAX } from "../../../../node/recorder/author-spans.ts";
 import { Authors, type AuthorsOptions } from "../../../../node/recorder/authors.ts";
-import { findKept, type VersionIndex } from "../../../../node/recorder/kept-stretches.ts";
+import { findKept, type VersionIndex } from "../../../../node/replica/storage/kept-stretches.ts";
 import { type ChangeAuthor, ChangeCause } from "../../../../src/api/gen/history.ts";
 import { crc32 } from "../../../../src/base/checksum.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";

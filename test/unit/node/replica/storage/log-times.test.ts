@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
-import type { VersionIndex } from "../../../../../node/recorder/kept-stretches.ts";
+import type { VersionIndex } from "../../../../../node/replica/storage/kept-stretches.ts";
 import { LogTimes } from "../../../../../node/replica/storage/log-times.ts";
 import { type Logger, silentLogger } from "../../../../../src/base/ports.ts";
 

@@ -8,7 +8,7 @@
  * - The recent stretches, which are normally those since the last compaction, are all kept.
  * - An old stretch is kept only if a key was last written in it, not counting the writes of the recent stretches.
  */
-import type { Store } from "../../src/mvcc/store.ts";
+import type { Store } from "../../../src/mvcc/store.ts";
 
 export type VersionIndex = Pick<Store, "compactRevision" | "forEachRevisionAt">;
 
