@@ -2,8 +2,8 @@
  * Serves unsynced watchers: those that are behind the newest revision, and need events from the history. They take turns in
  * rounds. A round uses one slice (a range of revisions) of the history, and sends at most one response to each watcher.
  *
- * A watcher's `minRevision` is the next revision that it needs. Once that is beyond the newest revision, the watcher is synced,
- * and leaves this queue. It also leaves the queue while `LargeRevisions` serves it, so that the others do not wait for that.
+ * A watcher's `minRevision` is the next revision that it needs. Once that is beyond the newest revision, the watcher is synced.
+ * It also leaves the queue while it is parked or at a large revision, so that the others do not wait for it.
  */
 import type { History } from "../change.ts";
 import type { Revision } from "../revision.ts";
@@ -33,11 +33,7 @@ export interface CatchUpOptions extends LargeRevisionOptions {
 
 export class CatchUp {
   readonly #options: CatchUpOptions;
-  /**
-   * The unsynced watchers, in the order in which they are served. A watcher whose stream accepts no more responses is "parked":
-   * it waits in `WatchStream.parked` instead.
-   */
-  readonly #waiting = new Set<Watcher>();
+  readonly #waiting: ReadonlySet<Watcher>;
   #running = false;
   #isStopped = false;
   /** Counts the calls of `discardSlice`. A round during which this changes delivers nothing. */
@@ -50,26 +46,25 @@ export class CatchUp {
 
   constructor(options: CatchUpOptions) {
     this.#options = options;
+    this.#waiting = options.states.unsynced;
     this.#large = new LargeRevisions(options, (watcher) => this.add(watcher));
   }
 
+  /** Puts a watcher at the end of the queue. */
   add(watcher: Watcher): void {
-    this.#waiting.add(watcher);
+    this.#options.states.move(watcher, "unsynced");
     this.#wake();
   }
 
-  remove(watcher: Watcher): void {
-    this.#waiting.delete(watcher);
-    this.#large.remove(watcher);
-    watcher.stream.parked.delete(watcher);
+  /** Called after a watcher that was behind is closed. Drops the work that no watcher needs anymore. */
+  onClosed(): void {
+    this.#large.onWatcherLeft();
     if (this.#waiting.size === 0) this.#slice = null;
   }
 
   /** Called when the stream accepts more responses again. */
   unpark(stream: WatchStream): void {
-    for (const watcher of stream.parked) this.#waiting.add(watcher);
-    stream.parked.clear();
-    this.#wake();
+    for (const watcher of stream.parked) this.add(watcher);
   }
 
   /** Drops the kept slice and any round in progress. Called when a snapshot has replaced the history. */
@@ -118,12 +113,10 @@ export class CatchUp {
     for (const watcher of this.#waiting) {
       if (chosen.length >= WATCHERS_PER_SLICE) break;
       if (!this.#options.isOpen(watcher)) {
-        this.#waiting.delete(watcher);
-        watcher.stream.parked.add(watcher);
+        this.#options.states.move(watcher, "parked");
       } else if (watcher.startsCompacted || watcher.minRevision < keptRevision) {
         this.#options.onCompacted(watcher);
       } else if (watcher.minRevision > this.#options.revision()) {
-        this.#waiting.delete(watcher);
         this.#options.onSynced(watcher);
       } else if (chosen.length === 0 || watcher.minRevision >= roundFrom) {
         if (chosen.length === 0) roundFrom = watcher.minRevision;
@@ -148,7 +141,7 @@ export class CatchUp {
       this.#slice = slice;
       const group = new WatcherGroup();
       for (const watcher of chosen)
-        if (!watcher.closed && watcher.minRevision < slice.next) group.add(watcher);
+        if (watcher.state !== "closed" && watcher.minRevision < slice.next) group.add(watcher);
       const next = await slice.plan(group, from);
       if (mustGiveUp()) return;
       if (next === null) {
@@ -175,7 +168,7 @@ export class CatchUp {
         if (budget.isUsedUp) await budget.renew(this.#options.scheduler);
         // A compaction no longer matters here, because the events now contain all their records.
         if (discardCount !== this.#discardCount) return;
-        if (watcher.closed) continue;
+        if (watcher.state === "closed") continue;
         this.#deliver(watcher, events.get(watcher), next, budget);
         lowestNeeded = Math.min(lowestNeeded, watcher.minRevision);
       }
@@ -189,11 +182,8 @@ export class CatchUp {
   /** Passes on all watchers that wait for a large revision, so that it is read once for all of them. */
   #divertLarge(revision: number): void {
     this.#slice = null;
-    for (const watcher of this.#waiting) {
-      if (watcher.minRevision !== revision) continue;
-      this.#waiting.delete(watcher);
-      this.#large.add(watcher);
-    }
+    for (const watcher of this.#waiting)
+      if (watcher.minRevision === revision) this.#large.add(watcher);
   }
 
   async #readSlice(history: History, from: number): Promise<Slice> {
@@ -225,9 +215,8 @@ export class CatchUp {
       this.#options.deliver(watcher, response.events);
       watcher.minRevision = response.next;
     } else watcher.minRevision = next;
-    this.#waiting.delete(watcher);
     if (watcher.minRevision > this.#options.revision()) this.#options.onSynced(watcher);
-    else this.#waiting.add(watcher); // At the end of the queue.
+    else this.add(watcher);
   }
 }
 

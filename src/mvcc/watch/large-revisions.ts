@@ -12,8 +12,10 @@ import { EventMemory } from "./event-memory.ts";
 import { type Chunk, PackedEvents } from "./packed-events.ts";
 import { RevisionPass } from "./revision-pass.ts";
 import type { Watcher, WatchStream } from "./watcher.ts";
+import type { WatchersByState } from "./watchers-by-state.ts";
 
 export interface LargeRevisionOptions {
+  readonly states: WatchersByState;
   readonly scheduler: Scheduler;
   readonly history: () => History;
   /** Whether the watcher's stream accepts more responses. */
@@ -29,8 +31,7 @@ export class LargeRevisions {
   readonly #options: LargeRevisionOptions;
   readonly #giveBack: (watcher: Watcher) => void;
   readonly #account: MemoryAccount;
-  /** The watchers in the order of their arrival. */
-  readonly #waiting = new Set<Watcher>();
+  readonly #waiting: ReadonlySet<Watcher>;
   /** The responses that were not released yet. */
   readonly #responses = new Set<PackedEvents>();
   readonly #memory = new EventMemory();
@@ -41,23 +42,24 @@ export class LargeRevisions {
   /** Counts the calls of `discard`. */
   #discardCount = 0;
 
-  /** `giveBack` gets each watcher that has passed its revision, or that cannot be served now. */
+  /** `giveBack` gets each watcher that has passed its revision, or that cannot be served now, and makes it unsynced. */
   constructor(options: LargeRevisionOptions, giveBack: (watcher: Watcher) => void) {
     this.#options = options;
     this.#giveBack = giveBack;
+    this.#waiting = options.states.atLargeRevision;
     this.#account = options.readAhead ?? new MemoryAccount(Number.MAX_SAFE_INTEGER);
     this.#reader = new ChunkReader(options.scheduler);
   }
 
   add(watcher: Watcher): void {
-    this.#waiting.add(watcher);
+    this.#options.states.move(watcher, "atLargeRevision");
     if (this.#isRunning) return;
     this.#isRunning = true;
     this.#run().catch(this.#options.onFatal);
   }
 
-  remove(watcher: Watcher): void {
-    this.#waiting.delete(watcher);
+  /** Gives up the pass in progress once no watcher is left. */
+  onWatcherLeft(): void {
     if (this.#waiting.size === 0) this.#pass = null;
   }
 
@@ -68,8 +70,8 @@ export class LargeRevisions {
   }
 
   #release(watcher: Watcher): void {
-    this.remove(watcher);
     this.#giveBack(watcher);
+    this.onWatcherLeft();
   }
 
   async #run(): Promise<void> {
@@ -157,7 +159,7 @@ export class LargeRevisions {
       for (const watcher of watchers) {
         if (budget.isUsedUp) await budget.renew(scheduler);
         if (this.#pass !== pass) return;
-        if (watcher.closed) continue;
+        if (watcher.state === "closed") continue;
         budget.spend(0, events.chunks[0]?.bytes ?? 0);
         if (events.count === 0) watcher.minRevision++;
         else if (openStreams.has(watcher.stream) || isOpen(watcher)) {
@@ -165,7 +167,7 @@ export class LargeRevisions {
           deliverPacked(watcher, events);
           watcher.minRevision++;
         }
-        if (!watcher.closed) this.#release(watcher);
+        if (watcher.state === "atLargeRevision") this.#release(watcher);
       }
     }
   }

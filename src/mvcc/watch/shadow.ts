@@ -55,7 +55,7 @@ export class Shadow implements WatchSink {
     if (watcher === undefined || nextRevision < (this.#quietFrom.get(watchId) ?? Infinity))
       return nextRevision;
     const syncedFrom = watcher.pending === null ? this.#store.revision + 1 : watcher.pendingFrom;
-    return Math.max(nextRevision, watcher.synced ? syncedFrom : watcher.minRevision);
+    return Math.max(nextRevision, watcher.state === "synced" ? syncedFrom : watcher.minRevision);
   }
 
   close(): void {

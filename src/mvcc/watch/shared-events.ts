@@ -32,7 +32,7 @@ export class SharedEvents {
     bytesMaxOf: (watcher: Watcher) => number,
   ): SharedEvents[] {
     const served = watchers
-      .filter(({ closed, minRevision }) => !closed && minRevision < next)
+      .filter(({ state, minRevision }) => state !== "closed" && minRevision < next)
       .toSorted((a, b) => a.minRevision - b.minRevision);
     const byOptions = Map.groupBy(
       served,

@@ -16,7 +16,6 @@ import type { Random } from "../../base/ports.ts";
 import { isNeverReached } from "../../base/revision-limit.ts";
 import { CatchUp } from "./catch-up.ts";
 import type { Change, History, KeySpan } from "../change.ts";
-import { HeldWatchers } from "./held-watchers.ts";
 import type { PackedEvents } from "./packed-events.ts";
 import type { Scheduler } from "../scheduler.ts";
 import { PendingEvents } from "./pending-events.ts";
@@ -30,7 +29,8 @@ import {
   type WatchSink,
   WatchStream,
 } from "./watcher.ts";
-import { WatcherGroup } from "./watcher-group.ts";
+import { isBehind } from "./watcher-state.ts";
+import { WatchersByState } from "./watchers-by-state.ts";
 
 /** Size of the unsent data of a stream at which its watchers must wait. */
 export const STREAM_BYTES_MAX: number = 1024 * 1024;
@@ -80,14 +80,12 @@ export class WatchStore {
   readonly #streamBytesMax: number;
   /** The newest revision that synced watchers have got. */
   #revision: number;
-  readonly #synced = new WatcherGroup();
+  readonly #states = new WatchersByState(() => this.#history);
   readonly #streams = new Set<WatchStream>();
   readonly #catchUp: CatchUp;
   readonly #pending: PendingEvents;
-  readonly #held = new HeldWatchers(() => this.#history);
   /** For each stream whose progress notifications are due, the watchers that have not been notified yet. */
   readonly #notifying = new Map<WatchStream, Iterator<Watcher, undefined>>();
-  #watcherCount = 0;
   #eventsDelivered = 0;
   /** The watcher with the highest start revision, among those that began in the future and want events. */
   #furthestAhead: Watcher | null = null;
@@ -106,6 +104,7 @@ export class WatchStore {
       onFatal: options.onFatal,
     });
     this.#catchUp = new CatchUp({
+      states: this.#states,
       scheduler: options.scheduler,
       history: () => this.#history,
       revision: () => this.#revision,
@@ -123,12 +122,12 @@ export class WatchStore {
   }
 
   get watcherCount(): number {
-    return this.#watcherCount;
+    return this.#states.count;
   }
 
-  /** Number of unsynced watchers, which etcd calls slow. */
+  /** Number of watchers that are behind, which etcd calls slow. */
   get slowWatcherCount(): number {
-    return this.#watcherCount - this.#synced.size;
+    return this.#states.count - this.#states.synced.size;
   }
 
   get streamCount(): number {
@@ -145,13 +144,13 @@ export class WatchStore {
   }
 
   /** Number of revisions that the watcher still has to read from the history. */
-  lagOf({ synced, minRevision }: Watcher): number {
-    return synced ? 0 : Math.max(0, this.#revision + 1 - minRevision);
+  lagOf({ state, minRevision }: Watcher): number {
+    return isBehind(state) ? Math.max(0, this.#revision + 1 - minRevision) : 0;
   }
 
   /** Returns the watcher that starts furthest beyond the next revision, and by how many revisions; null if none does. */
   furthestAhead(): { readonly watcher: Watcher; readonly revisions: number } | null {
-    if (this.#furthestAhead?.closed) {
+    if (this.#furthestAhead?.state === "closed") {
       this.#furthestAhead = null;
       for (const { watchers } of this.#streams)
         for (const watcher of watchers.values()) this.#trackFurthestAhead(watcher);
@@ -177,17 +176,17 @@ export class WatchStore {
     return this.#pending.hasUnreadRecords;
   }
 
-  /** Visits all streams, and all watchers if some are unsynced, so only metrics and the recorder call it. */
+  /** Visits all streams, and all watchers if some are behind, so only metrics and the recorder call it. */
   backlog(): WatchBacklog {
     const pendingEvents = this.#pending.count();
     let queuedBytes = 0;
     let oldestNeeded = this.#revision + 1;
-    const hasUnsynced = this.slowWatcherCount > 0;
+    const isAnyBehind = this.slowWatcherCount > 0;
     for (const stream of this.#streams) {
       queuedBytes += stream.sink.queuedBytes;
-      if (!hasUnsynced) continue;
+      if (!isAnyBehind) continue;
       for (const watcher of stream.watchers.values()) {
-        if (!watcher.synced) oldestNeeded = Math.min(oldestNeeded, watcher.minRevision);
+        if (isBehind(watcher.state)) oldestNeeded = Math.min(oldestNeeded, watcher.minRevision);
       }
     }
     return { pendingEvents, queuedBytes, revisions: this.#revision + 1 - oldestNeeded };
@@ -204,7 +203,6 @@ export class WatchStore {
     if (stream.closed) return;
     stream.closed = true;
     for (const watcher of stream.watchers.values()) this.#remove(watcher);
-    stream.watchers.clear();
     this.#streams.delete(stream);
   }
 
@@ -243,7 +241,9 @@ export class WatchStore {
     this.#flushAll();
     // `minRevision` is the first revision that a watcher needs. It lags for a synced watcher, which has everything up to now.
     return Array.from(stream.watchers.values(), (watcher) =>
-      watcher.requestFrom(Math.max(watcher.minRevision, watcher.synced ? this.#revision + 1 : 0)),
+      watcher.requestFrom(
+        Math.max(watcher.minRevision, watcher.state === "synced" ? this.#revision + 1 : 0),
+      ),
     );
   }
 
@@ -261,12 +261,8 @@ export class WatchStore {
   }
 
   #add(watcher: Watcher): void {
-    const { stream, startRevision } = watcher;
-    stream.watchers.set(watcher.id, watcher);
-    stream.progress = null;
-    this.#watcherCount++;
+    const { startRevision } = watcher;
     this.#trackFurthestAhead(watcher);
-    if (watcher.progressNotify) stream.progressNotifyCount++;
     if (startRevision === 0 || startRevision > this.#revision) {
       this.#becomeSynced(watcher);
       return;
@@ -280,14 +276,13 @@ export class WatchStore {
     const watcher = stream.watchers.get(watchId);
     if (watcher === undefined) return false;
     this.#remove(watcher);
-    stream.watchers.delete(watchId);
     this.#deliver(stream, "canceled", watchId, NO_EVENTS);
     return true;
   }
 
   /** Ends a watcher as if its revision were compacted. Clients recognize that by a compact revision above 0. */
   endAsCompacted(watcher: Watcher): void {
-    if (watcher.closed) return;
+    if (watcher.state === "closed") return;
     this.#end(watcher, "compacted", Math.max(1, this.#history.compactRevision));
   }
 
@@ -333,10 +328,10 @@ export class WatchStore {
   onChanges(revision: number, changes: readonly Change[], unlisted: KeySpan | null = null): void {
     assert(revision > this.#revision, "revisions ascend");
     this.#revision = revision;
-    if (this.#synced.size === 0) return;
+    if (this.#states.synced.size === 0) return;
     if (unlisted !== null) this.#leaveToHistory(unlisted, revision);
     for (const change of changes) {
-      const sets = this.#synced.setsOf(change.key);
+      const sets = this.#states.synced.setsOf(change.key);
       if (sets.length > 0) this.#pending.add(change, sets);
     }
   }
@@ -344,7 +339,8 @@ export class WatchStore {
   #leaveToHistory(deleted: KeySpan, revision: number): void {
     for (const { watchers } of this.#streams) {
       for (const watcher of watchers.values()) {
-        if (!watcher.synced || watcher.noDelete || watcher.minRevision > revision) continue;
+        if (watcher.state !== "synced" || watcher.noDelete || watcher.minRevision > revision)
+          continue;
         if (watcher.overlaps(deleted)) this.#fallBehind(watcher, revision);
       }
     }
@@ -358,7 +354,7 @@ export class WatchStore {
   /** Sends progress notifications that are due. Called about every 100 ms with the monotonic time. */
   tick(nowMs: number): void {
     this.flush();
-    this.#held.tick(this.#options.scheduler.now());
+    this.#states.held.tick(this.#options.scheduler.now());
     for (const stream of this.#streams) {
       if (stream.progressNotifyCount === 0) continue;
       if (stream.nextNotifyMs === Infinity) this.#scheduleNotify(stream, nowMs);
@@ -412,13 +408,13 @@ export class WatchStore {
     this.#catchUp.discardSlice();
     for (const stream of this.#streams) {
       for (const watcher of stream.watchers.values()) {
-        if (!watcher.synced) continue;
+        if (watcher.state !== "synced") continue;
         const firstNeeded = Math.max(watcher.minRevision, formerRevision + 1);
         if (firstNeeded <= this.#revision) this.#fallBehind(watcher, firstNeeded);
         else watcher.minRevision = firstNeeded;
       }
     }
-    this.#held.clear();
+    this.#states.held.clear();
   }
 
   /**
@@ -451,7 +447,7 @@ export class WatchStore {
 
   /** Whether the watcher may get a progress notification: it is synced, and does not wait for a future revision. */
   #isUpToDate(watcher: Watcher): boolean {
-    return watcher.synced && watcher.progressRevision <= this.#revision;
+    return watcher.state === "synced" && watcher.progressRevision <= this.#revision;
   }
 
   /** Makes a watcher unsynced. It continues from its first pending event, or from the revision `from` if there is none. */
@@ -459,42 +455,28 @@ export class WatchStore {
     // A watcher of a future revision keeps its start.
     watcher.minRevision =
       watcher.pending === null ? Math.max(from, watcher.minRevision) : watcher.pendingFrom;
-    watcher.pending = null;
-    watcher.synced = false;
-    watcher.stream.progress = null;
-    this.#synced.remove(watcher);
     this.#catchUp.add(watcher);
     // A full stream is the client's fault, unless the response for a held watcher may have filled it.
     // A blocked stream without unsent data is not full. It waits for room that other streams have taken.
     const { blocked, heldCount, sink } = watcher.stream;
     const isFull = blocked && sink.queuedBytes > 0;
-    if (!isFull || heldCount > 0) this.#held.add(watcher, this.#options.scheduler.now());
+    if (!isFull || heldCount > 0) this.#states.held.add(watcher, this.#options.scheduler.now());
   }
 
   #becomeSynced(watcher: Watcher): void {
     watcher.minRevision = Math.max(watcher.minRevision, this.#revision + 1);
-    watcher.synced = true;
-    watcher.stream.progress = null;
-    this.#synced.add(watcher);
-    this.#held.remove(watcher);
+    this.#states.move(watcher, "synced");
   }
 
   #end(watcher: Watcher, kind: "compacted" | "tooLarge", compactRevision: number): void {
     this.#remove(watcher);
-    watcher.stream.watchers.delete(watcher.id);
     this.#deliver(watcher.stream, kind, watcher.id, NO_EVENTS, this.#revision, compactRevision);
   }
 
-  /** Removes a watcher from everything but the map of its stream. */
   #remove(watcher: Watcher): void {
-    watcher.closed = true;
-    watcher.stream.progress = null;
-    watcher.pending = null;
-    if (watcher.synced) this.#synced.remove(watcher);
-    else this.#catchUp.remove(watcher);
-    this.#held.remove(watcher);
-    this.#watcherCount--;
-    if (watcher.progressNotify) watcher.stream.progressNotifyCount--;
+    const wasBehind = isBehind(watcher.state);
+    this.#states.move(watcher, "closed");
+    if (wasBehind) this.#catchUp.onClosed();
   }
 
   /** Limit for the unsent data of a stream. It is lower if its connection has much unsent data. */
@@ -555,7 +537,7 @@ export class WatchStore {
       events,
       packed,
       fragment,
-      isLive: watcher.synced,
+      isLive: watcher.state === "synced",
     });
   }
 

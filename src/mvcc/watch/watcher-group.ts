@@ -1,6 +1,6 @@
 /**
- * Indexes watchers by the key or range that they watch, so that a change of a key finds its watchers without a scan. `WatchStore`
- * has a group of all synced watchers, and catch-up.ts builds temporary groups of watchers that are behind.
+ * Indexes watchers by the key or range that they watch, so that a change of a key finds its watchers without a scan. All synced
+ * watchers are in one group, and catch-up.ts builds temporary groups of watchers that are behind.
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
@@ -62,7 +62,7 @@ export class WatcherGroup {
   }
 
   /** The watcher must be in the group. */
-  remove(watcher: Watcher): void {
+  delete(watcher: Watcher): void {
     const { key, end } = watcher;
     const set = watcher.isSingleKey ? this.#singleKeys.get(key) : this.#ranges.find(key, end);
     assert(set !== undefined, "a watcher is in its group");

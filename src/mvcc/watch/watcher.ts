@@ -1,11 +1,8 @@
-/**
- * Declares watchers, the streams to which they belong, and their responses. A synced watcher gets its events from the write path,
- * and they are pending until the end of that iteration of the event loop. An unsynced watcher is behind, and reads its events
- * from the history.
- */
+/** Declares watchers, the streams to which they belong, and their responses. */
 import type { Key } from "../../base/bytes.ts";
 import type { Change, EventRecord, KeySpan } from "../change.ts";
 import type { PackedEvents } from "./packed-events.ts";
+import type { WatcherState } from "./watcher-state.ts";
 
 /**
  * The ID of a watcher within its stream. Clients may choose any 64-bit ID, so some IDs need a bigint. Every response with events
@@ -92,7 +89,7 @@ export interface WatchRequest {
   readonly fragment: boolean;
 }
 
-/** One watch of a key or a range. The read-only fields are its request, and the others are its state. */
+/** One watch of a key or a range. The read-only fields are its request. */
 export class Watcher {
   readonly stream: WatchStream;
   readonly id: WatchId;
@@ -108,9 +105,8 @@ export class Watcher {
   readonly fragment: boolean;
   /** The lowest revision that the watcher still needs. Not updated while the watcher is synced. */
   minRevision: number;
-  /** Whether the write path feeds the watcher. If so, all its events up to now are delivered or in `pending`. */
-  synced = false;
-  closed = false;
+  /** Changed only by `WatchersByState.move`. */
+  state: WatcherState = "new";
   /** Whether the start revision was compacted before the watcher was added. A hold for other watchers does not change that. */
   startsCompacted = false;
   /** The watcher's position in its `WatcherSet`. */
@@ -161,7 +157,7 @@ export class Watcher {
 
   /** Whether the watcher still needs an event for a change of one of its keys. */
   wants({ main, tombstone }: Change<EventRecord>): boolean {
-    if (this.closed || main < this.minRevision) return false;
+    if (this.state === "closed" || main < this.minRevision) return false;
     return tombstone ? !this.noDelete : !this.noPut;
   }
 
@@ -196,7 +192,7 @@ export class WatchStream {
   /** Whether the stream has too much unsent data, or no room for more. Its watchers later continue from the history. */
   blocked = false;
   closed = false;
-  /** Unsynced watchers that wait until the stream is no longer blocked. */
+  /** The watchers that wait until the stream is no longer blocked. */
   readonly parked: Set<Watcher> = new Set();
   /** Number of watchers in `HeldWatchers`. */
   heldCount = 0;
@@ -204,7 +200,7 @@ export class WatchStream {
   progressNotifyCount = 0;
   /** The monotonic time at which the next progress notifications are due; infinite until the first ones are scheduled. */
   nextNotifyMs: number = Infinity;
-  /** What the last progress request found. Null once a watcher is added or removed, or becomes synced or unsynced. */
+  /** What the last progress request found. Null once a watcher is added or removed, becomes synced, or falls behind. */
   progress: { readonly revision: number; readonly isUpToDate: boolean } | null = null;
   /** Where `pickId` continues. */
   nextId = 0;

@@ -274,8 +274,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   lacks(revision: number): boolean {
-    for (const { synced, minRevision } of this.#stream.watchers.values())
-      if (!synced && minRevision <= revision) return true;
+    for (const { state, minRevision } of this.#stream.watchers.values())
+      if (state !== "synced" && minRevision <= revision) return true;
     return false;
   }
 

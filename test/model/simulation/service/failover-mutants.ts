@@ -87,8 +87,8 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a watch that moves skips a revision": {
     file: "src/mvcc/watch/watch-store.ts",
-    find: "watcher.synced ? this.#revision + 1 : 0",
-    replace: "watcher.synced ? this.#revision + 2 : 0",
+    find: 'watcher.state === "synced" ? this.#revision + 1 : 0',
+    replace: 'watcher.state === "synced" ? this.#revision + 2 : 0',
     claim: "a watcher gets every revision once and in order",
     needs: ["sickness"],
   },

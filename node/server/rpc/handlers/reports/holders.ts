@@ -288,7 +288,7 @@ async function findWatchers(listing: Listing): Promise<WatchersResponse> {
       if (listing.visitEndsSlice()) await listing.pause();
       // Watchers that lag are listed first.
       if (listing.grants === null || mayWatch(listing.grants, watcher))
-        found.add(watcher, !watcher.synced);
+        found.add(watcher, watcher.state !== "synced");
     }
   }
   const listed = withinBytes(found.items(), ({ key, end }) => key.length + (end?.length ?? 0));

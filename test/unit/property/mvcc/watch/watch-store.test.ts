@@ -4,7 +4,8 @@ import { describe, it } from "node:test";
 
 import * as fc from "fast-check";
 
-import { decodeEvent } from "../../../../../src/api/gen/mvcc.ts";
+import { decodeEvent, encodeEvent } from "../../../../../src/api/gen/mvcc.ts";
+import { decodeWatchResponse } from "../../../../../src/api/gen/watch.ts";
 import type { ValueRead } from "../../../../../src/backend/backend.ts";
 import type { Key } from "../../../../../src/base/bytes.ts";
 import type {
@@ -22,14 +23,17 @@ import type {
   WatchResponseContent,
   WatchStream,
 } from "../../../../../src/mvcc/watch/watcher.ts";
+import { TRANSITIONS } from "../../../../../src/mvcc/watch/watcher-state.ts";
 import { Fixture, testScheduler } from "../../../../support/fixtures/mvcc.ts";
 import { RecordingSink } from "../../../src/mvcc/watch/naive-history.ts";
 import { runs } from "../../../../support/runs.ts";
+import { SEED } from "../../../../support/seed.ts";
 import {
   keepRecordsWhole,
   openValueFiles,
   type ValueFiles,
 } from "../../../../support/value-files.ts";
+import { assertStates, reached } from "./state-checker.ts";
 
 const STREAMS = 3;
 const KEYS = ["a", "b", "c", "d"];
@@ -93,7 +97,10 @@ interface Watched {
   canceled: boolean;
 }
 
-/** Makes the store slow: reads take several iterations in short slices, and every third previous value is on disk. */
+/**
+ * Makes the store slow: reads take several iterations in short slices, every third previous value is on disk, and every fourth
+ * revision is large if a slice begins with it and it has several changes.
+ */
 class SlowHistory implements History {
   readonly #store: Store;
   readonly #withheld = new WeakMap<object, Uint8Array>();
@@ -118,11 +125,13 @@ class SlowHistory implements History {
     return this.#store.hold(from);
   }
 
-  async readChanges(from: Revision, end: Revision): Promise<ChangeSlice> {
+  async readChanges(from: Revision, end: Revision, _max: number, sub = 0): Promise<ChangeSlice> {
     await testScheduler.turn();
-    const slice = await this.#store.readChanges(from, end, 2);
+    const slice = await this.#store.readChanges(from, end, 2, sub);
     await testScheduler.turn();
-    return slice;
+    const [first, second] = slice.changes;
+    const isLarge = from % 4 === 0 && sub === 0 && second?.main === from;
+    return isLarge ? { changes: [first], next: from, nextSub: second.sub } : slice;
   }
 
   previousRecord(change: Change<EventRecord>): EventRecord | undefined | null {
@@ -150,6 +159,16 @@ class SlowHistory implements History {
 
   readRecordNow(read: ValueRead): boolean {
     return read.main % 3 !== 0 && this.#store.readRecordNow(read);
+  }
+}
+
+/** Records the events of a large revision like any others. Their chunks are all in memory. */
+class UnpackingSink extends RecordingSink {
+  override deliver(response: WatchResponseContent): void {
+    const events = response.packed?.chunks
+      .flatMap(({ kept, bytes }) => decodeWatchResponse(kept.subarray(0, bytes)).events)
+      .map((event) => Buffer.from(encodeEvent(event)));
+    super.deliver({ ...response, events: events ?? response.events });
   }
 }
 
@@ -194,7 +213,7 @@ class World {
       streamBytesMax: 1_000,
     });
     for (let at = 0; at < STREAMS; at++) {
-      const sink = new RecordingSink();
+      const sink = new UnpackingSink();
       this.sinks.push(sink);
       this.streams.push(this.store.open(sink));
     }
@@ -256,6 +275,11 @@ class World {
     this.fixture.seal();
   }
 
+  async iterate(): Promise<void> {
+    await testScheduler.turn();
+    assertStates(this.store, this.streams);
+  }
+
   async rest(): Promise<void> {
     this.store.flush();
     // Value files may be read in the thread pool, which takes any number of iterations.
@@ -266,7 +290,7 @@ class World {
       iteration++
     ) {
       for (const sink of this.sinks) sink.drain();
-      await testScheduler.turn();
+      await this.iterate();
     }
     assert.deepEqual(this.fatal, []);
     assert.deepEqual(this.fixture.fatal, []);
@@ -276,6 +300,7 @@ class World {
   async close(): Promise<void> {
     for (const each of this.streams) this.store.close(each);
     assert.equal(this.store.watcherCount, 0);
+    assertStates(this.store, this.streams);
     await this.fixture.store.close();
   }
 }
@@ -392,12 +417,13 @@ async function perform(world: World, step: Action): Promise<void> {
       break;
     case "settle":
       world.store.flush();
-      for (let iteration = 0; iteration < step.iterations; iteration++) await testScheduler.turn();
+      for (let iteration = 0; iteration < step.iterations; iteration++) await world.iterate();
       break;
     case "compact":
       world.compact(step.back);
       break;
   }
+  assertStates(world.store, world.streams);
 }
 
 async function assertAll(world: World): Promise<void> {
@@ -406,16 +432,29 @@ async function assertAll(world: World): Promise<void> {
   await world.close();
 }
 
+async function checkHistory(actions: readonly Action[]): Promise<void> {
+  const world = await World.open();
+  for (const step of actions) await perform(world, step);
+  await assertAll(world);
+}
+
 describe("WatchStore over the real store", () => {
   it("is ordered, unique, reliable, atomic, resumable, bookmarkable, with previous values and filters", async () => {
-    await fc.assert(
-      fc.property(fc.array(action, { minLength: 5, maxLength: 70 }), async (actions) => {
-        const world = await World.open();
-        for (const step of actions) await perform(world, step);
-        await assertAll(world);
-      }),
-      { numRuns: runs(250) },
+    await fc.assert(fc.property(fc.array(action, { minLength: 5, maxLength: 70 }), checkHistory), {
+      numRuns: runs(250),
+    });
+  });
+
+  it("is all that in histories that together reach every transition of a watcher", async () => {
+    const declared = Object.entries(TRANSITIONS).flatMap(([from, reasons]) =>
+      Object.keys(reasons).map((to) => `${from} → ${to}`),
     );
+    reached.clear();
+    const property = fc.property(fc.array(action, { minLength: 60, maxLength: 90 }), checkHistory);
+    // Few histories cancel a watcher at a large revision, so it depends on the seed how many it takes.
+    for (let batch = 0; batch < 100 && reached.size < declared.length; batch++)
+      await fc.assert(property, { numRuns: 10, seed: SEED + batch });
+    assert.deepEqual(reached, new Set(declared));
   });
 
   it("is all that with value files, while these are rewritten and converted", async () => {
