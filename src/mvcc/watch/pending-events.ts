@@ -4,23 +4,17 @@
  *
  * - One iteration delivers only so much (`DeliveryBudget`). The other watchers follow in the next iterations, with any further
  *   events.
- * - A key or range with very many watchers is a crowd. A crowd rests after each delivery. Its clients then get fewer and larger
- *   responses, which cost them less time. Crowds have their own budget, so no other watcher waits for them.
+ * - A crowd rests after each delivery (crowds.ts). Crowds have their own budget, so no other watcher waits for them.
  */
 import { type Change, type History, type Hold, REVISION_BYTES_MAX } from "../change.ts";
 import type { Scheduler } from "../scheduler.ts";
+import { CROWD_WATCHERS, Crowds } from "./crowds.ts";
 import { DeliveryBudget } from "./delivery-budget.ts";
 import { EventMemory } from "./event-memory.ts";
 import { WatchEvent } from "./watch-event.ts";
 import type { Watcher } from "./watcher.ts";
 import type { WatcherSet } from "./watcher-group.ts";
 
-/** A key or range with at least this many watchers is a crowd. */
-const CROWD_WATCHERS = 1_000;
-/** How long a crowd rests for each response that was delivered. A client on two cores needs about this long to handle one. */
-const REST_MS_PER_RESPONSE = 0.005;
-/** The longest rest. etcd leaves slow watchers without events for just as long. */
-const REST_MS_MAX = 100;
 /** The most pending events of all watchers of a key together. Each takes a pointer. */
 const EVENTS_MAX = 2_000_000;
 /** After this many visits to watchers in one iteration, each further change keeps only `KEPT_WATCHERS` of its watchers synced. */
@@ -44,12 +38,9 @@ export class PendingEvents {
   readonly #options: PendingOptions;
   readonly #crowdWatchers: number;
   #memory = new EventMemory();
-  /** Watchers with pending events, ordered by their first pending event. */
+  /** Watchers with pending events, except those of crowds, ordered by their first pending event. */
   readonly #withPending: Watcher[] = [];
-  /** Crowds with pending events. Each lists its watchers with pending events in its own `withPending`, not in `#withPending`. */
-  readonly #crowds = new Set<WatcherSet>();
-  /** The watchers of crowds whose rest is over. */
-  #rested: Watcher[] = [];
+  readonly #crowds = new Crowds();
   /** Watchers that become unsynced after the current change. */
   readonly #fallingBehind: Watcher[] = [];
   /** Covers all pending events, because a watcher that falls behind reads them again from the history. */
@@ -90,16 +81,6 @@ export class PendingEvents {
       this.#shed(sets, change.main);
   }
 
-  /**
-   * Makes most watchers of the sets unsynced. Those of the smallest streams stay, since they are least likely to be the cause.
-   */
-  #shed(sets: readonly WatcherSet[], from: number): void {
-    const ordered = sets
-      .flatMap(({ watchers }) => watchers)
-      .toSorted((a, b) => a.stream.watchers.size - b.stream.watchers.size);
-    for (const watcher of ordered.slice(KEPT_WATCHERS)) this.#options.fallBehind(watcher, from);
-  }
-
   /** A watcher cannot take the event if its stream is blocked, if it has too much pending, or if prev_kv needs the disk. */
   #feed(set: WatcherSet, event: WatchEvent, eventsMax: number): void {
     const { change } = event;
@@ -125,7 +106,7 @@ export class PendingEvents {
         watcher.pendingBytes += bytes.length;
       }
     }
-    if (isCrowd && withPending.length > 0) this.#crowds.add(set);
+    if (isCrowd && withPending.length > 0) this.#crowds.waiting.add(set);
   }
 
   #encode(event: WatchEvent, { prevKv }: Watcher): Uint8Array | null {
@@ -139,15 +120,28 @@ export class PendingEvents {
     this.#visits = 0;
     this.#readPrevious();
     this.#deliverFirst(this.#withPending);
-    if (this.#crowds.size > 0) this.#collectRested();
-    // An iteration may have several calls, but crowds get only one budget in it.
-    if (!this.#wakeUps.has("nextIteration")) this.#deliverFirst(this.#rested);
-    const isDelivered = this.#withPending.length === 0 && this.#rested.length === 0;
-    if (!isDelivered) this.#wake("nextIteration");
-    if (isDelivered && this.#crowds.size === 0) this.#memory.reset();
+    if (!this.#crowds.isEmpty) this.#flushCrowds();
+    if (this.#withPending.length > 0 || this.#crowds.rested.length > 0) this.#wake("nextIteration");
+    const isEmpty = this.#withPending.length === 0 && this.#crowds.isEmpty;
+    if (isEmpty) this.#memory.reset();
     // Under a steady load, some events are always pending. They keep the old memory until they are delivered.
     else if (!this.#memory.hasRoom(0)) this.#memory = new EventMemory();
-    this.#shortenHold(isDelivered && this.#crowds.size === 0);
+    this.#shortenHold(isEmpty);
+  }
+
+  /** Serves the first watchers of the list, and removes them from it. */
+  #deliverFirst(watchers: Watcher[]): void {
+    if (watchers.length === 0) return;
+    const budget = new DeliveryBudget();
+    let served = 0;
+    while (served < watchers.length && !budget.isUsedUp) {
+      const watcher = watchers[served++] as Watcher;
+      if (watcher.pending === null) continue;
+      budget.spend(watcher.pending.length, watcher.pendingBytes);
+      this.#options.deliver(watcher, watcher.pending);
+    }
+    if (served === watchers.length) watchers.length = 0;
+    else watchers.splice(0, served);
   }
 
   /** Releases the delivered revisions. While events are pending, that takes a search, so it waits for a compaction. */
@@ -180,40 +174,21 @@ export class PendingEvents {
       if (watcher.pending !== null) this.#options.deliver(watcher, watcher.pending);
   }
 
-  /** Serves the first watchers of the list, and removes them from it. */
-  #deliverFirst(watchers: Watcher[]): void {
-    if (watchers.length === 0) return;
-    const budget = new DeliveryBudget();
-    let served = 0;
-    while (served < watchers.length && !budget.isUsedUp) {
-      const watcher = watchers[served++] as Watcher;
-      if (watcher.pending === null) continue;
-      budget.spend(watcher.pending.length, watcher.pendingBytes);
-      this.#options.deliver(watcher, watcher.pending);
-    }
-    if (served === watchers.length) watchers.length = 0;
-    else watchers.splice(0, served);
+  /**
+   * Makes most watchers of the sets unsynced. Those of the smallest streams stay, since they are least likely to be the cause.
+   */
+  #shed(sets: readonly WatcherSet[], from: number): void {
+    const ordered = sets
+      .flatMap(({ watchers }) => watchers)
+      .toSorted((a, b) => a.stream.watchers.size - b.stream.watchers.size);
+    for (const watcher of ordered.slice(KEPT_WATCHERS)) this.#options.fallBehind(watcher, from);
   }
 
-  /** Queues the watchers of the crowds whose rest is over, and sets a timer for the next rest that ends. */
-  #collectRested(): void {
-    const now = this.#options.scheduler.now();
-    let nextRestEndMs = Infinity;
-    for (const set of this.#crowds) {
-      // `flushNow` may have left nothing to wait for.
-      if (
-        set.restsUntilMs > now &&
-        set.withPending?.some(({ pending }) => pending !== null) === true
-      ) {
-        nextRestEndMs = Math.min(nextRestEndMs, set.restsUntilMs);
-        continue;
-      }
-      this.#crowds.delete(set);
-      set.restsUntilMs = now + Math.min(set.watchers.length * REST_MS_PER_RESPONSE, REST_MS_MAX);
-      this.#rested = this.#rested.concat(set.withPending ?? []);
-      set.withPending = null;
-    }
-    if (nextRestEndMs < Infinity) this.#wake("afterRest", nextRestEndMs - now);
+  #flushCrowds(): void {
+    const restMs = this.#crowds.collectRested(this.#options.scheduler.now());
+    if (restMs < Infinity) this.#wake("afterRest", restMs);
+    // An iteration may have several calls, but crowds get only one budget in it.
+    if (!this.#wakeUps.has("nextIteration")) this.#deliverFirst(this.#crowds.rested);
   }
 
   #wake(when: "nextIteration" | "afterRest", restMs: number = 0): void {
@@ -239,10 +214,6 @@ export class PendingEvents {
   }
 
   #lists(): readonly Watcher[][] {
-    return [
-      this.#withPending,
-      this.#rested,
-      ...Array.from(this.#crowds, (set) => set.withPending ?? []),
-    ];
+    return [this.#withPending, ...this.#crowds.lists()];
   }
 }

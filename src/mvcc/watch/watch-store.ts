@@ -2,13 +2,12 @@
  * Delivers the changes of the store to watchers. Each watcher belongs to a stream, which is one Watch call of a client. The
  * stream's sink queues the responses, and several streams can share one connection. watcher.ts describes the fields of both.
  *
- * A watcher is synced or unsynced. A synced one gets its events from the write path, in the same iteration of the event loop as
- * the write. An unsynced one reads the history in slices, and becomes synced in the iteration in which it reaches the newest
- * revision, so that it misses and repeats nothing. A synced watcher becomes unsynced if its stream has too much unsent data or an
- * event has to wait for the disk. It then reads its undelivered events from the history, so no queue grows beyond the limit of a
- * stream.
+ * The usual way of an event is the first four methods of `WatchStore`. `onChanges` finds the synced watchers of a changed key,
+ * and adds the event to their pending ones. `flush` then passes each watcher's pending events to its sink, in one response.
  *
- * The events of a synced watcher are pending until `flush` delivers them in one response (pending-events.ts).
+ * A watcher that cannot take an event, for example because its stream has too much unsent data, falls behind. It reads its
+ * undelivered events from the history (catch-up.ts), so no queue grows beyond the limit of a stream. watcher-state.ts has all
+ * states of a watcher.
  */
 import { assert } from "../../base/assert.ts";
 import type { MemoryAccount } from "../../base/memory-account.ts";
@@ -118,6 +117,58 @@ export class WatchStore {
       onCompacted: (watcher) => this.#end(watcher, "compacted", this.#history.compactRevision),
       onSynced: (watcher) => this.#becomeSynced(watcher),
       onFatal: options.onFatal,
+    });
+  }
+
+  /**
+   * Called by the write path after each entry that changed the key space, in the same iteration. `changes` are in order. If the
+   * entry has deleted further keys, `unlisted` encloses them, and their watchers read the revision from the history.
+   */
+  onChanges(revision: number, changes: readonly Change[], unlisted: KeySpan | null = null): void {
+    assert(revision > this.#revision, "revisions ascend");
+    this.#revision = revision;
+    if (this.#states.synced.size === 0) return;
+    if (unlisted !== null) this.#leaveToHistory(unlisted, revision);
+    for (const change of changes) {
+      const sets = this.#states.synced.setsOf(change.key);
+      if (sets.length > 0) this.#pending.add(change, sets);
+    }
+  }
+
+  /** Called at the end of each cycle. Delivers each watcher's pending events in one response, or schedules that. */
+  flush(): void {
+    this.#pending.flush();
+  }
+
+  /** Delivers the pending events of a watcher. If its stream is full, it falls behind instead. */
+  #deliverPending(watcher: Watcher, pending: readonly Uint8Array[]): void {
+    const { stream, pendingBytes } = watcher;
+    // The events can be divided when they are read again, so the stream waits only until the first one has room.
+    const isBlocked = this.#isOverLimit(stream, pending[0]?.length);
+    if (isBlocked || pendingBytes > stream.roomBytes || this.#exceedsBusyLimit(watcher, pending)) {
+      this.#fallBehind(watcher, watcher.pendingFrom);
+      return;
+    }
+    watcher.pending = null;
+    // `resumeRevision` is a lower bound. The client resumes after its last event, which is not older than the first of these.
+    watcher.resumeRevision = watcher.pendingFrom + 1;
+    this.#deliverEvents(watcher, pending);
+  }
+
+  #deliverEvents(watcher: Watcher, events: readonly Uint8Array[], packed?: PackedEvents): void {
+    watcher.idle = false;
+    watcher.neededBytes = 0;
+    this.#eventsDelivered += packed?.count ?? events.length;
+    const { stream, id, fragment } = watcher;
+    stream.sink.deliver({
+      kind: "events",
+      watchId: id,
+      revision: this.#revision,
+      compactRevision: 0,
+      events,
+      packed,
+      fragment,
+      isLive: watcher.state === "synced",
     });
   }
 
@@ -321,36 +372,6 @@ export class WatchStore {
     return true;
   }
 
-  /**
-   * Called by the write path after each entry that changed the key space, in the same iteration. `changes` are in order. If the
-   * entry has deleted further keys, `unlisted` encloses them, and their watchers read the revision from the history.
-   */
-  onChanges(revision: number, changes: readonly Change[], unlisted: KeySpan | null = null): void {
-    assert(revision > this.#revision, "revisions ascend");
-    this.#revision = revision;
-    if (this.#states.synced.size === 0) return;
-    if (unlisted !== null) this.#leaveToHistory(unlisted, revision);
-    for (const change of changes) {
-      const sets = this.#states.synced.setsOf(change.key);
-      if (sets.length > 0) this.#pending.add(change, sets);
-    }
-  }
-
-  #leaveToHistory(deleted: KeySpan, revision: number): void {
-    for (const { watchers } of this.#streams) {
-      for (const watcher of watchers.values()) {
-        if (watcher.state !== "synced" || watcher.noDelete || watcher.minRevision > revision)
-          continue;
-        if (watcher.overlaps(deleted)) this.#fallBehind(watcher, revision);
-      }
-    }
-  }
-
-  /** Called at the end of each cycle. Delivers each watcher's pending events in one response, or schedules that. */
-  flush(): void {
-    this.#pending.flush();
-  }
-
   /** Sends progress notifications that are due. Called about every 100 ms with the monotonic time. */
   tick(nowMs: number): void {
     this.flush();
@@ -425,21 +446,6 @@ export class WatchStore {
     this.#pending.flushAll();
   }
 
-  /** Delivers the pending events of a watcher. If its stream is full, it falls behind instead. */
-  #deliverPending(watcher: Watcher, pending: readonly Uint8Array[]): void {
-    const { stream, pendingBytes } = watcher;
-    // The events can be divided when they are read again, so the stream waits only until the first one has room.
-    const isBlocked = this.#isOverLimit(stream, pending[0]?.length);
-    if (isBlocked || pendingBytes > stream.roomBytes || this.#exceedsBusyLimit(watcher, pending)) {
-      this.#fallBehind(watcher, watcher.pendingFrom);
-      return;
-    }
-    watcher.pending = null;
-    // `resumeRevision` is a lower bound. The client resumes after its last event, which is not older than the first of these.
-    watcher.resumeRevision = watcher.pendingFrom + 1;
-    this.#deliverEvents(watcher, pending);
-  }
-
   #scheduleNotify(stream: WatchStream, nowMs: number): void {
     const { progressIntervalMs, random } = this.#options;
     stream.nextNotifyMs = nowMs + progressIntervalMs * (1 + NOTIFY_JITTER * random.next());
@@ -448,6 +454,16 @@ export class WatchStore {
   /** Whether the watcher may get a progress notification: it is synced, and does not wait for a future revision. */
   #isUpToDate(watcher: Watcher): boolean {
     return watcher.state === "synced" && watcher.progressRevision <= this.#revision;
+  }
+
+  #leaveToHistory(deleted: KeySpan, revision: number): void {
+    for (const { watchers } of this.#streams) {
+      for (const watcher of watchers.values()) {
+        if (watcher.state !== "synced" || watcher.noDelete || watcher.minRevision > revision)
+          continue;
+        if (watcher.overlaps(deleted)) this.#fallBehind(watcher, revision);
+      }
+    }
   }
 
   /** Makes a watcher unsynced. It continues from its first pending event, or from the revision `from` if there is none. */
@@ -522,23 +538,6 @@ export class WatchStore {
     const { packedBytesMax = Infinity } = watcher.stream.sink;
     if (packed.bytes <= packedBytesMax) this.#deliverEvents(watcher, NO_EVENTS, packed);
     else this.#end(watcher, "tooLarge", packed.revision + 1);
-  }
-
-  #deliverEvents(watcher: Watcher, events: readonly Uint8Array[], packed?: PackedEvents): void {
-    watcher.idle = false;
-    watcher.neededBytes = 0;
-    this.#eventsDelivered += packed?.count ?? events.length;
-    const { stream, id, fragment } = watcher;
-    stream.sink.deliver({
-      kind: "events",
-      watchId: id,
-      revision: this.#revision,
-      compactRevision: 0,
-      events,
-      packed,
-      fragment,
-      isLive: watcher.state === "synced",
-    });
   }
 
   #deliver(

@@ -14,10 +14,7 @@ export const STEP_SETS = 65_536;
 export class WatcherSet {
   /** Created with its first element, since V8 reserves space for 17 when an empty array grows. Most sets have one watcher. */
   readonly watchers: Watcher[];
-  /**
-   * The watchers whose events are not delivered yet. Used only if the set has so many watchers that `PendingEvents` pauses after
-   * each delivery to them, in order to send fewer and larger responses. Such a set is called a crowd.
-   */
+  /** The watchers whose events are not delivered yet. Used only if the set is a crowd (crowds.ts). */
   withPending: Watcher[] | null = null;
   /** The monotonic time at which a crowd's pause ends. */
   restsUntilMs = 0;
