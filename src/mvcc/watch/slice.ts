@@ -72,7 +72,7 @@ export class Slice {
   async plan(group: WatcherGroup, from: number): Promise<number | null> {
     const wantsPrevious = (change: Change<EventRecord>, sets = group.setsOf(change.key)): boolean =>
       sets.some(({ watchers }) =>
-        watchers.some((watcher) => watcher.prevKv && watcher.wants(change)),
+        watchers.some((watcher) => watcher.prevKv && stillWants(watcher, change)),
       );
     let visitedSets = 0;
     let main = from;
@@ -90,7 +90,8 @@ export class Slice {
       for (const { watchers } of sets)
         visitedSets += Math.ceil(watchers.length / WATCHERS_PER_VISIT);
       if (visitedSets > STEP_SETS && group.size > FEW_WATCHERS) return main > from ? main : null;
-      if (!sets.some(({ watchers }) => watchers.some((watcher) => watcher.wants(change)))) continue;
+      if (!sets.some(({ watchers }) => watchers.some((watcher) => stillWants(watcher, change))))
+        continue;
       if (wantsPrevious(change, sets) && !event.findPrevious(this.#history))
         await WatchEvent.loadPrevious(this.#history, this.#events, at, wantsPrevious);
       bytes += event.size;
@@ -127,4 +128,9 @@ export class Slice {
     const lists = [...bySet.values()].flat();
     return new Map(lists.flatMap((list) => list.watchers.map((watcher) => [watcher, list])));
   }
+}
+
+/** A watcher stays in the group of its round if it is closed while the round waits for the disk. */
+function stillWants(watcher: Watcher, change: Change<EventRecord>): boolean {
+  return watcher.state !== "closed" && watcher.wants(change);
 }

@@ -157,7 +157,7 @@ export class Watcher {
 
   /** Whether the watcher still needs an event for a change of one of its keys. */
   wants({ main, tombstone }: Change<EventRecord>): boolean {
-    if (this.state === "closed" || main < this.minRevision) return false;
+    if (main < this.minRevision) return false;
     return tombstone ? !this.noDelete : !this.noPut;
   }
 
