@@ -13,8 +13,8 @@ if (command === "transfer" || command === "archive") {
   const { runAsProcess } = await import("../src/backup/program.ts");
   const program =
     command === "transfer"
-      ? await import("../src/backup/transfer/transfer.ts")
-      : await import("../src/backup/archiver/commands.ts");
+      ? await import("./transfer/transfer.ts")
+      : await import("../node/cli/archive/commands.ts");
   await runAsProcess(program, rest);
 } else {
   const { main } = await import("./process.ts");

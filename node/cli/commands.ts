@@ -82,7 +82,7 @@ export const COMMANDS: readonly ListedCommand[] = [
   {
     words: "archive",
     help: "archives a cluster continuously, so that it can be restored to any second, and reads archives and backups",
-    load: () => import("../../src/backup/archiver/commands.ts"),
+    load: () => import("./archive/commands.ts"),
   },
   {
     words: "console",

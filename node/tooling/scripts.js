@@ -35,7 +35,7 @@ function buildClient() {
 /** These commands also work in a fresh clone. npm writes this file last, so an interrupted installation is repeated. */
 function deployment() {
   if (!existsSync("node_modules/.package-lock.json")) run("npm ci");
-  become(`node node/tooling/deploy/commands.ts ${name}`);
+  become(`node node/tooling/commands.ts ${name}`);
 }
 
 const SCRIPTS = {

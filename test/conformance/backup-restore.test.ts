@@ -16,7 +16,7 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gunzipSync } from "node:zlib";
 import { ClaimStore } from "../../src/backup/claim.ts";
-import { runRestore } from "../../src/backup/transfer/restore.ts";
+import { runRestore } from "../../operator/transfer/restore.ts";
 import type { BackupResult, RestoreResult } from "../../src/backup/transfer/result.ts";
 import { BackupWorld, UID, failure, succeeded } from "./support/backup-world.ts";
 import { commandOf, refusingEndpoint } from "../support/cluster.ts";

@@ -9,7 +9,7 @@ import {
   INSTALL_PATH,
   installManifest,
   templateArguments,
-} from "../../node/tooling/build/install-manifest.ts";
+} from "../../node/tooling/install-manifest.ts";
 import { RESOURCE_SCHEMAS } from "../../operator/api/schema/catalog.ts";
 import { ROOT } from "../support/scan.ts";
 import { refusalsOf } from "../support/openshift.ts";

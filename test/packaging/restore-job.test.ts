@@ -66,7 +66,7 @@ it("no source of quorate-operator names a function that Node 24 lacks", () => {
   const imported = new Set(["operator/main.ts"]);
   for (const path of imported)
     for (const name of importsOf(texts.get(path) ?? "")) imported.add(resolveImport(path, name));
-  assert.ok(imported.has("src/backup/transfer/restore.ts"));
+  assert.ok(imported.has("operator/transfer/restore.ts"));
   const isNewer = (path) => /getOrInsert|node:ffi|zlib\b.*\bcrc32c/.test(texts.get(path) ?? "");
   assert.deepEqual([...imported].filter(isNewer), []);
 });

@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { it } from "node:test";
 import type { LeftBehind } from "../../src/backup/succession.ts";
-import { runTransfer } from "../../src/backup/transfer/transfer.ts";
+import { runTransfer } from "../../operator/transfer/transfer.ts";
 import { putMany } from "../support/archiver.ts";
 import { commandOf } from "../support/cluster.ts";
 import { captured } from "../support/transfer-commands.ts";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { it } from "node:test";
 import type { TransferIo } from "../../src/backup/program.ts";
-import { runTransfer } from "../../src/backup/transfer/transfer.ts";
+import { runTransfer } from "../../operator/transfer/transfer.ts";
 import { Archiver, currentMoment } from "../support/archiver.ts";
 import { Cluster, STABLE, commandOf } from "../support/cluster.ts";
 import { firstValueFile, storeOf } from "../support/damage.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { runTransfer } from "../../src/backup/transfer/transfer.ts";
+import { runTransfer } from "../../operator/transfer/transfer.ts";
 import type { Client } from "../../src/client/client.ts";
 import { Archiver, currentMoment } from "../support/archiver.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";

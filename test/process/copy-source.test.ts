@@ -12,7 +12,7 @@ import { Maintenance } from "../../src/api/gen/methods.ts";
 import { decodeManifest } from "../../src/backup/layout.ts";
 import { collectHashes } from "../../src/backup/transfer/comparison.ts";
 import { WITNESSES_VARIABLE } from "../../src/backup/transfer/recorded-witnesses.ts";
-import { runTransfer } from "../../src/backup/transfer/transfer.ts";
+import { runTransfer } from "../../operator/transfer/transfer.ts";
 import type { Client } from "../../src/client/client.ts";
 import { Archiver } from "../support/archiver.ts";
 import { type Cluster, type Member, commandOf } from "../support/cluster.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { type RestoreOptions, runRestore } from "../../src/backup/transfer/restore.ts";
+import { type RestoreOptions, runRestore } from "../../operator/transfer/restore.ts";
 import { TransferError } from "../../src/backup/transfer/result.ts";
 import { commandOf } from "../support/cluster.ts";
 import { command } from "../support/command-io.ts";

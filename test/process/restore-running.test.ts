@@ -4,7 +4,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { captured } from "../support/transfer-commands.ts";
-import { runTransfer } from "../../src/backup/transfer/transfer.ts";
+import { runTransfer } from "../../operator/transfer/transfer.ts";
 import type { TransferResult } from "../../src/backup/transfer/result.ts";
 import { MemberAdminPool } from "../../operator/members/client.ts";
 import { Cluster, commandOf } from "../support/cluster.ts";

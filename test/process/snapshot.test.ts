@@ -18,7 +18,7 @@ import { type Fields, MemberClient, pauseAfterFirst, statusOf } from "../support
 import { Cluster, commandOf, refusingEndpoint, restoreFlags } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { run } from "../support/tools.ts";
-import { SnapshotFile } from "../../node/cli/offline/snapshot-file.ts";
+import { SnapshotFile } from "../../src/etcd-files/snapshot-file.ts";
 import { crc32c } from "../../src/base/checksum.ts";
 import { command, type CommandOutcome } from "../support/command-io.ts";
 import { ask, putMany, readAll, STABLE, withClient, withMembers } from "../support/members.ts";

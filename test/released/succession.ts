@@ -10,7 +10,7 @@ import { dismissalOf } from "../../src/api/dismissal.ts";
 import { timeText } from "../../src/base/time-text.ts";
 import type { LeftBehind, Lineage } from "../../src/backup/succession.ts";
 import { LINEAGE_VARIABLE } from "../../src/backup/succession-notes.ts";
-import { runTransfer } from "../../src/backup/transfer/transfer.ts";
+import { runTransfer } from "../../operator/transfer/transfer.ts";
 import { freePorts } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { captured } from "../support/transfer-commands.ts";

@@ -10,7 +10,7 @@ import { systemScheduler } from "../../base/runtime/scheduler.ts";
 import { command, usageError } from "./command.ts";
 import { hashOfMember } from "./member-hash.ts";
 import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result } from "./output.ts";
-import { SnapshotFile } from "./snapshot-file.ts";
+import { SnapshotFile } from "../../../src/etcd-files/snapshot-file.ts";
 
 export const COMMAND = command({
   usage: "[FILE] [--data-dir DIR]",

@@ -27,7 +27,7 @@ import { explainFullDisk } from "../../replica/storage/disk-error.ts";
 import { loadConfig } from "../../base/config/config.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { KeyReplay } from "./key-replay.ts";
-import { LogSource } from "./log-source.ts";
+import { LogSource } from "../../server/restore/log-source.ts";
 
 type Flags = FlagValues<typeof STORE & typeof PLACE & typeof CLUSTER_ID> & {
   readonly since: number;

@@ -20,7 +20,7 @@ import {
 import type { Store } from "../../../src/mvcc/store.ts";
 import type { Version } from "../../../src/mvcc/version.ts";
 import { authorOf, authorOfChange } from "../../recorder/change-author.ts";
-import type { ReplayObserver } from "./log-source.ts";
+import type { ReplayObserver } from "../../server/restore/log-source.ts";
 
 export class KeyReplay implements ReplayObserver {
   readonly #query: ChangeQuery;

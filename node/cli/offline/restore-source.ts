@@ -15,11 +15,11 @@ import type { Config } from "../../base/config/config.ts";
 import { refusePlaceholder } from "../../replica/storage/placeholder.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { usageError } from "./command.ts";
-import type { MemberSource } from "./build-member.ts";
-import { DirectorySource } from "./directory-source.ts";
-import { FileSource } from "./file-source.ts";
-import { LogSource } from "./log-source.ts";
-import { isStore, StoreSource } from "./store-source.ts";
+import type { MemberSource } from "../../server/restore/build-member.ts";
+import { DirectorySource } from "../../server/restore/directory-source.ts";
+import { FileSource } from "../../server/restore/file-source.ts";
+import { LogSource } from "../../server/restore/log-source.ts";
+import { isStore, StoreSource } from "../../server/restore/store-source.ts";
 import type { SOURCE_FLAGS } from "./restore-flags.ts";
 
 /** The flags that select the source. Only `snapshot restore` has the optional one. */

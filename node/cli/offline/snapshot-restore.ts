@@ -7,7 +7,7 @@ import type { CommandIo } from "../base/command-io.ts";
 import { command } from "./command.ts";
 import { FORMAT_FLAGS, formatOf, printResult, type Result } from "./output.ts";
 import { restoreReport } from "./restore-report.ts";
-import { buildMember } from "./build-member.ts";
+import { buildMember } from "../../server/restore/build-member.ts";
 import { RESTORE_FLAGS } from "./restore-flags.ts";
 import { type Raise, raiseFor, raiseOf, raiseWarning } from "./restore-revision.ts";
 import { readRestoreSettings } from "./restore-settings.ts";

@@ -5,7 +5,7 @@ import { readKeyIndex } from "../../../src/etcd-files/key-index.ts";
 import { command } from "./command.ts";
 import { sizeText } from "../base/size-text.ts";
 import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result } from "./output.ts";
-import { SnapshotFile } from "./snapshot-file.ts";
+import { SnapshotFile } from "../../../src/etcd-files/snapshot-file.ts";
 
 export const COMMAND = command({
   usage: "FILE",

@@ -13,7 +13,7 @@ import type { CommandIo } from "../base/command-io.ts";
 import { USAGE_FLAGS, usageOptions, usageText } from "../base/usage-text.ts";
 import { command } from "./command.ts";
 import { Progress } from "./output.ts";
-import { SnapshotFile } from "./snapshot-file.ts";
+import { SnapshotFile } from "../../../src/etcd-files/snapshot-file.ts";
 
 export const COMMAND = command({
   usage: "FILE [PREFIX]",

@@ -9,7 +9,7 @@ export const MEMBER_SCRIPTS: Readonly<Record<string, string>> = {
   quorate: "node/main",
   "password-worker": "node/server/auth/password-worker",
   "log-writer-thread": "node/replica/storage/log-writer-thread",
-  "sha256-thread": "node/base/runtime/sha256-thread",
+  "sha256-thread": "src/process/sha256-thread",
   "value-thread": "node/console/value-thread",
 };
 

@@ -4,7 +4,14 @@ import { join } from "node:path";
 import { getCACertificates } from "node:tls";
 import { QUORATE_VERSION } from "../../../src/base/version.ts";
 import { ownCommit } from "../../../src/process/commit.ts";
-import { type Command, Failure, capture, isInstalled, runVisibly, withFolder } from "./programs.ts";
+import {
+  type Command,
+  Failure,
+  capture,
+  isInstalled,
+  runVisibly,
+  withFolder,
+} from "../programs.ts";
 
 export const BUILDERS = ["docker", "podman", "buildah"] as const;
 export type Builder = (typeof BUILDERS)[number];

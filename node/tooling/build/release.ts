@@ -21,7 +21,7 @@ import {
   repositoryIn,
   saveImage,
 } from "./image.ts";
-import { CHART_PATH, INSTALL_PATH, withImage } from "./install-manifest.ts";
+import { CHART_PATH, INSTALL_PATH, withImage } from "../install-manifest.ts";
 import { adviceOnNode, bundledNode } from "./newer-node.ts";
 import {
   Failure,
@@ -33,7 +33,7 @@ import {
   runVisibly,
   toShellText,
   withFolder,
-} from "./programs.ts";
+} from "../programs.ts";
 import { releaseTag } from "./tag.ts";
 import { ARCHITECTURES, writeTarball } from "./tarball.ts";
 

@@ -4,7 +4,7 @@ import { globSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { QUORATE_VERSION } from "../../../src/base/version.ts";
 import { BUILD_INPUTS, askGit, ownCommit } from "../../../src/process/commit.ts";
-import { ROOT } from "./programs.ts";
+import { ROOT } from "../programs.ts";
 
 const DIGITS = 8;
 /** Files that npm creates among the sources. They are left out of the digest. */

@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 import type { TarEntry } from "modern-tar";
 import { ETCD_VERSION, QUORATE_VERSION } from "../../../src/base/version.ts";
 import { askGit } from "../../../src/process/commit.ts";
-import { Failure, ROOT, outputFolder, say, runVisibly, withFolder } from "./programs.ts";
+import { Failure, ROOT, outputFolder, say, runVisibly, withFolder } from "../programs.ts";
 
 export const ARCHITECTURES = ["amd64", "arm64"] as const;
 type Architecture = (typeof ARCHITECTURES)[number];

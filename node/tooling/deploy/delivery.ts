@@ -5,13 +5,7 @@
 import { join } from "node:path";
 import { type Builder, pushImage, repositoryIn, saveImage } from "../build/image.ts";
 import type { Kubectl } from "./kubectl.ts";
-import {
-  type Command,
-  Failure,
-  requireProgram,
-  runVisibly,
-  withFolder,
-} from "../build/programs.ts";
+import { type Command, Failure, requireProgram, runVisibly, withFolder } from "../programs.ts";
 
 /**
  * The image's name if there is no registry. It includes a host, so that the builder and the kubelet agree on it: podman and

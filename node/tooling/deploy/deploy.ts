@@ -9,7 +9,7 @@ import type { QuorateCluster } from "../../../operator/api/gen/types.ts";
 import type { KubeObject } from "../../../operator/kube/api.ts";
 import { chooseDelivery } from "./delivery.ts";
 import { buildImage, findBuilder, imageIn } from "../build/image.ts";
-import { NAMESPACE } from "../build/install-manifest.ts";
+import { NAMESPACE } from "../install-manifest.ts";
 import { Kubectl, type Target } from "./kubectl.ts";
 import {
   ALL_OPERATORS,
@@ -25,7 +25,7 @@ import {
   shellDeployment,
 } from "./objects.ts";
 import { checkVersion, chooseStorage, platformFlags } from "./prerequisites.ts";
-import { type Command, Failure, say, runVisibly, toShellText } from "../build/programs.ts";
+import { type Command, Failure, say, runVisibly, toShellText } from "../programs.ts";
 import { type Deployment, Progress, isReady, isRolledOut } from "./progress.ts";
 import { buildTag } from "../build/tag.ts";
 import { describeOperatorUpgrades, offerMemberUpgrades } from "./upgrade.ts";

@@ -3,7 +3,7 @@
  * while the image is being built does not redirect the installation.
  */
 import type { KubeObject } from "../../../operator/kube/api.ts";
-import { type Command, Failure, capture, requireProgram } from "../build/programs.ts";
+import { type Command, Failure, capture, requireProgram } from "../programs.ts";
 
 /** A context in the kubeconfig. */
 export interface Context {

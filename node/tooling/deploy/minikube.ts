@@ -1,6 +1,6 @@
 /** Handles the peculiarities of minikube's default storage for `npm run deploy` and `undeploy`. */
 import type { KubeObject } from "../../../operator/kube/api.ts";
-import type { Command } from "../build/programs.ts";
+import type { Command } from "../programs.ts";
 
 /**
  * minikube's default provisioner. It creates each volume as a directory on the first node, named after the namespace and claim.

@@ -10,8 +10,8 @@ import type { QuorateCluster } from "../../../operator/api/gen/types.ts";
 import { CLUSTER_LABEL, clusterNames } from "../../../operator/cluster/model/names.ts";
 import type { KubeObject } from "../../../operator/kube/api.ts";
 import type { Image } from "../build/image.ts";
-import { INSTALL_PATH, withImage } from "../build/install-manifest.ts";
-import { ROOT } from "../build/programs.ts";
+import { INSTALL_PATH, withImage } from "../install-manifest.ts";
+import { ROOT } from "../programs.ts";
 
 const SAMPLE_PATH = "manifests/samples/cluster-smallest.yaml";
 /** The name of the sample cluster. */

@@ -2,7 +2,7 @@
 import type { KubeObject } from "../../../operator/kube/api.ts";
 import type { Kubectl } from "./kubectl.ts";
 import { MINIKUBE_PROVISIONER } from "./minikube.ts";
-import { Failure, capture } from "../build/programs.ts";
+import { Failure, capture } from "../programs.ts";
 
 /** The oldest supported minor version of Kubernetes. The chart's `kubeVersion` has the same limit. */
 const KUBERNETES_MINOR_MIN = 31;

@@ -8,7 +8,7 @@ import type { QuorateCluster } from "../../../operator/api/gen/types.ts";
 import type { KubeObject } from "../../../operator/kube/api.ts";
 import type { Kubectl } from "./kubectl.ts";
 import { SAMPLE_SELECTOR, SAMPLE } from "./objects.ts";
-import { Failure, say, toShellText } from "../build/programs.ts";
+import { Failure, say, toShellText } from "../programs.ts";
 
 const POLL_MS = 1_000;
 const WAIT_MINUTES_MAX = 10;

@@ -4,7 +4,7 @@
  */
 import type { QuorateCluster } from "../../../operator/api/gen/types.ts";
 import type { KubeObject } from "../../../operator/kube/api.ts";
-import { NAMESPACE } from "../build/install-manifest.ts";
+import { NAMESPACE } from "../install-manifest.ts";
 import { Kubectl, type Target } from "./kubectl.ts";
 import { eraseOnMinikube } from "./minikube.ts";
 import {
@@ -18,7 +18,7 @@ import {
   operatorObjects,
 } from "./objects.ts";
 import { checkVersion } from "./prerequisites.ts";
-import { Failure, say, toShellText } from "../build/programs.ts";
+import { Failure, say, toShellText } from "../programs.ts";
 
 const DELETE = ["delete", "--ignore-not-found", "--timeout=5m"];
 

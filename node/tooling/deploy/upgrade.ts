@@ -9,10 +9,10 @@ import { REMEDIES } from "../../../operator/cluster/model/remedies.ts";
 import { majorMinorOf, skipsMinor } from "../../../operator/cluster/plan/rollout/version-skew.ts";
 import { repositoryOf } from "../../../operator/runtime/config.ts";
 import type { Image } from "../build/image.ts";
-import { CHART_PATH, DEFAULT_IMAGE, INSTALL_PATH, NAMESPACE } from "../build/install-manifest.ts";
+import { CHART_PATH, DEFAULT_IMAGE, INSTALL_PATH, NAMESPACE } from "../install-manifest.ts";
 import type { Kubectl } from "./kubectl.ts";
 import { MANAGED_BY, OPERATOR, nameOf } from "./objects.ts";
-import { ROOT, say, toShellText } from "../build/programs.ts";
+import { ROOT, say, toShellText } from "../programs.ts";
 import type { Deployment } from "./progress.ts";
 
 /** The keys of the labels and annotations with which Flux and Argo CD track their objects. */

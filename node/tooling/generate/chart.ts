@@ -12,7 +12,7 @@ import {
   installManifest,
   refreshedManifest,
   templateArguments,
-} from "../build/install-manifest.ts";
+} from "../install-manifest.ts";
 import { REFERENCE_PATH, renderReference } from "./reference/kubernetes.ts";
 
 const root = join(import.meta.dirname, "../../..");

@@ -5,7 +5,7 @@ import type { TransferIo } from "../program.ts";
 import type { ObjectStore } from "../store.ts";
 import { readManifest } from "./backup.ts";
 import { downloadSnapshot } from "./download.ts";
-import type { SnapshotInfo } from "./restore.ts";
+import type { SnapshotInfo } from "../../../operator/transfer/restore.ts";
 import { misconfigured } from "./result.ts";
 import { retryIfDamaged } from "./verify.ts";
 

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { basename, join, relative } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { parse } from "yaml";
-import { DEFAULT_IMAGE } from "../../../node/tooling/build/install-manifest.ts";
+import { DEFAULT_IMAGE } from "../../../node/tooling/install-manifest.ts";
 import { QUORATE_CLUSTER, SERVICE, STATEFUL_SET } from "../../../operator/kube/resources.ts";
 import { DEFAULT_REPOSITORY } from "../../../operator/runtime/config.ts";
 import { run, succeed, tool, until } from "../../support/tools.ts";

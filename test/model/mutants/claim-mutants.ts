@@ -61,7 +61,7 @@ export const CLAIM_MUTANTS: readonly Mutant[] = [
     first: 2,
     edits: [
       [
-        "src/backup/transfer/restore.ts",
+        "operator/transfer/restore.ts",
         "return reasonToKeep(previous, isCopiedVolume ? [VOLUME_SNAPSHOT] : []) !== null;",
         "return false;",
       ],

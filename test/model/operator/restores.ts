@@ -1,7 +1,7 @@
 /** Runs the Jobs that verify and restore snapshots. A restore writes a cluster of one member to the disk of the first pod. */
 import { JOB, PERSISTENT_VOLUME_CLAIM, SECRET, SERVICE } from "../../../operator/kube/resources.ts";
 import type { TransferResult } from "../../../src/backup/transfer/result.ts";
-import { keepsPrevious } from "../../../src/backup/transfer/restore.ts";
+import { keepsPrevious } from "../../../operator/transfer/restore.ts";
 import type { Job } from "../../../operator/backup/objects.ts";
 import type { ObjectRef } from "../../../operator/kube/api.ts";
 import type { MemberId } from "../../../src/raft/types.ts";

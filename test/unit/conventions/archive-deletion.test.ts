@@ -11,7 +11,7 @@ const EXEMPT: Readonly<Record<string, string>> = {
   "src/backup/bucket-store.ts": "is a store",
   "src/backup/sealed-store.ts": "wraps a store",
   "src/backup/transfer/backup.ts": "removes its own upload, which has no manifest yet",
-  "src/backup/transfer/delete.ts": "removes the folder of a QuorateBackup that is being deleted",
+  "operator/transfer/delete.ts": "removes the folder of a QuorateBackup that is being deleted",
 };
 
 it("no file but the cleanup deletes from an archive", () => {

@@ -107,7 +107,7 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/backup/s3.ts": [...BACKUP_LIBRARIES, "@aws-sdk/client-s3"],
   "src/backup/azure.ts": [...BACKUP_LIBRARIES, "@azure/msal-node", "@azure/storage-blob"],
   "src/backup/gcs.ts": [...BACKUP_LIBRARIES, "@google-cloud/storage", "google-auth-library"],
-  "src/backup/archiver/serve.ts": [...BACKUP_LIBRARIES, "prom-client"],
+  "node/cli/archive/serve.ts": [...BACKUP_LIBRARIES, "prom-client"],
   "src/reports/": [...BACKUP_LIBRARIES],
   "src/reports/kubernetes/": [...BACKUP_LIBRARIES, "cborg", "yaml"],
   "src/reports/value-diff.ts": ["diff"],

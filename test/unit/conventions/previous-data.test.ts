@@ -10,7 +10,7 @@ it("only one place deletes the previous data of a restore, and it asks reasonToK
   const deleters = files.filter(({ code }) => /\b(rm|rmSync|rmdir|unlink)\((?!deleted)/.test(code));
   assert.deepEqual(
     deleters.map(({ path }) => path),
-    ["src/backup/transfer/restore.ts"],
+    ["operator/transfer/restore.ts"],
   );
   const lines = deleters[0]?.code.match(/^.*\brm\((previous|dataDir|directory).*$/gm) ?? [];
   assert.equal(lines.length, 1);

@@ -16,7 +16,7 @@ const FILES = [
   "src/base/version.ts",
   "src/process/commit.ts",
   "node/tooling/build/tag.ts",
-  "node/tooling/build/programs.ts",
+  "node/tooling/programs.ts",
 ];
 const COMMIT = "git add . && git -c user.name=test -c user.email=test@example.com commit -qm all";
 const PRINT = `import { buildTag, releaseTag } from "./node/tooling/build/tag.ts";

@@ -29,7 +29,7 @@ import { EtcdExport } from "../../../../src/etcd-files/export.ts";
 import { ETCD_BUCKETS, EtcdBucket, MetaKey } from "../../../../src/etcd-files/layout.ts";
 import { snapshotVersionOf } from "../../../replica/consensus/cluster-version.ts";
 import { systemScheduler } from "../../../base/runtime/scheduler.ts";
-import { openSha256 } from "../../../base/runtime/sha256.ts";
+import { openSha256 } from "../../../../src/process/sha256.ts";
 import { failWith } from "../../../replica/consensus/fail.ts";
 import type { Replica } from "../../../replica/consensus/replica.ts";
 import type { CallContext } from "../context.ts";

@@ -1,9 +1,9 @@
 /** Writes docs/reference/commands.md, which lists every command with its flags. The flags of a member have their own page. */
 import { COMMANDS as PLUGIN_COMMANDS } from "../../../../operator/plugin/arguments.ts";
 import { GLOBAL_FLAGS as PLUGIN_FLAGS } from "../../../../operator/plugin/command.ts";
-import { SUBCOMMANDS as ARCHIVE_COMMANDS } from "../../../../src/backup/archiver/commands.ts";
+import { SUBCOMMANDS as ARCHIVE_COMMANDS } from "../../../cli/archive/commands.ts";
 import { STORE } from "../../../../src/backup/flags.ts";
-import { SUBCOMMANDS as TRANSFER_COMMANDS } from "../../../../src/backup/transfer/transfer.ts";
+import { SUBCOMMANDS as TRANSFER_COMMANDS } from "../../../../operator/transfer/transfer.ts";
 import { type Command, placeholderOf, synopsis } from "../../../../src/process/command.ts";
 import { loadCommands } from "../../../cli/commands.ts";
 import { CTL_COMMANDS } from "../../../cli/ctl/commands.ts";

@@ -15,7 +15,7 @@ import {
   planNotes,
 } from "../../../../src/backup/succession.ts";
 import { LINEAGE_VARIABLE, lastStateOf } from "../../../../src/backup/succession-notes.ts";
-import { resultOf } from "../../../../src/backup/transfer/newest.ts";
+import { resultOf } from "../../../../operator/transfer/newest.ts";
 import type { TransferFailure, TransferResult } from "../../../../src/backup/transfer/result.ts";
 import { clusterIdOf } from "../identities.ts";
 import { endJob, flagOf } from "../jobs.ts";

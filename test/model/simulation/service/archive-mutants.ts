@@ -27,7 +27,7 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, Mutant>> = {
     replace: "const isFrozen = false;",
     also: [
       {
-        file: "node/cli/offline/log-source.ts",
+        file: "node/server/restore/log-source.ts",
         find: "if (isAfterFreeze && !this.#log.isWrittenLater)",
         replace: "if (false)",
       },

@@ -15,7 +15,7 @@ import {
   VOLUME_SNAPSHOT,
 } from "../../../../operator/kube/resources.ts";
 import { timeText } from "../../../../src/base/time-text.ts";
-import { runTransfer } from "../../../../src/backup/transfer/transfer.ts";
+import { runTransfer } from "../../../../operator/transfer/transfer.ts";
 import {
   BackupSandbox,
   NAMESPACE,

@@ -13,7 +13,7 @@ import { buildRestoreJob } from "../../../../operator/backup/jobs/restore.ts";
 import { buildDeleteJob } from "../../../../operator/backup/jobs/job.ts";
 import { buildRelayJob } from "../../../../operator/backup/jobs/relay.ts";
 import { scanOptions } from "../../../../src/backup/program.ts";
-import { SUBCOMMANDS } from "../../../../src/backup/transfer/transfer.ts";
+import { SUBCOMMANDS } from "../../../../operator/transfer/transfer.ts";
 import { findCommand, flagWarnings } from "../../../../src/process/command.ts";
 import { BackupService } from "../../../../operator/backup/backup-service.ts";
 import { leavesDataAlone } from "../../../../operator/cluster/plan/restore/restore-failure.ts";

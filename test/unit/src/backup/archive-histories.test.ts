@@ -15,7 +15,7 @@ import { readContents } from "../../../../src/backup/archiver/lineage.ts";
 import { ClaimStore } from "../../../../src/backup/claim.ts";
 import { chooseNewest } from "../../../../src/backup/newest-state.ts";
 import type { Lineage } from "../../../../src/backup/succession.ts";
-import { findNewestArchived } from "../../../../src/backup/transfer/newest.ts";
+import { findNewestArchived } from "../../../../operator/transfer/newest.ts";
 import { TransferError } from "../../../../src/backup/transfer/result.ts";
 import { timeText } from "../../../../src/base/time-text.ts";
 import { StoredHistory } from "../../../support/stored-archive.ts";

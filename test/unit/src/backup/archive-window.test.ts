@@ -9,8 +9,8 @@ import { Sealer, type SealingKey, parseSealingKeys } from "../../../../src/archi
 import { ArchiveStore } from "../../../../src/backup/archiver/archive-store.ts";
 import { findRestore } from "../../../../src/backup/archiver/find-restore.ts";
 import { Bases } from "../../../../src/backup/archiver/bases.ts";
-import { runArchive } from "../../../../src/backup/archiver/commands.ts";
-import { outcomeText } from "../../../../src/backup/archiver/outcome-text.ts";
+import { runArchive } from "../../../../node/cli/archive/commands.ts";
+import { outcomeText } from "../../../../node/cli/archive/outcome-text.ts";
 import { ARCHIVER } from "../../../../src/backup/flags.ts";
 import { optionsOf, scanOptions } from "../../../../src/backup/program.ts";
 import { ClaimStore } from "../../../../src/backup/claim.ts";

@@ -5,7 +5,7 @@ import type { Journal } from "../../../../operator/cluster/model/journal.ts";
 import { withIdReplaced } from "../../../../operator/cluster/model/lineage.ts";
 import { chooseNewest } from "../../../../src/backup/newest-state.ts";
 import { type Note, type Period, planNotes, waiverOf } from "../../../../src/backup/succession.ts";
-import { resultOf } from "../../../../src/backup/transfer/newest.ts";
+import { resultOf } from "../../../../operator/transfer/newest.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { SEED } from "../../../support/seed.ts";
 

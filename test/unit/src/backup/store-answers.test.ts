@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { describe, it } from "node:test";
 import { openAzure } from "../../../../src/backup/azure.ts";
 import { STORE_LIMITS } from "../../../../src/backup/bucket-store.ts";
-import { runTransfer } from "../../../../src/backup/transfer/transfer.ts";
+import { runTransfer } from "../../../../operator/transfer/transfer.ts";
 import { captured } from "../../../support/transfer-commands.ts";
 
 Object.assign(process.env, {

@@ -29,7 +29,7 @@ import {
 import { checkedSnapshot, decompressed, drain } from "../../../../src/backup/transfer/streams.ts";
 import { ClaimStore } from "../../../../src/backup/claim.ts";
 import { verifyUpload } from "../../../../src/backup/transfer/backup.ts";
-import { runTransfer } from "../../../../src/backup/transfer/transfer.ts";
+import { runTransfer } from "../../../../operator/transfer/transfer.ts";
 import { retryIfDamaged } from "../../../../src/backup/transfer/verify.ts";
 import "../../../support/seed.ts";
 

@@ -1,5 +1,5 @@
 /** The program of a simulated archiver is the shipped one: `quorate archive`. */
-import { run } from "../../../../../src/backup/archiver/commands.ts";
+import { run } from "../../../../../node/cli/archive/commands.ts";
 import { runAsProcess } from "../../../../../src/backup/program.ts";
 import { setVerifying } from "../../../../../src/base/assert.ts";
 

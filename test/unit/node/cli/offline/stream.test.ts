@@ -15,7 +15,7 @@ import { Client } from "../../../../../src/client/client.ts";
 import { defaultLimits } from "../../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../../src/grpc/server.ts";
 import { type Revision, toRevisionKey } from "../../../../../src/mvcc/revision.ts";
-import { THREAD_BYTES_MIN } from "../../../../../node/base/runtime/sha256.ts";
+import { THREAD_BYTES_MIN } from "../../../../../src/process/sha256.ts";
 import { until } from "../../../../support/tools.ts";
 import { openValueFiles } from "../../../../support/value-files.ts";
 import { databaseOf, withDigest } from "../../../../support/fixtures/offline.ts";

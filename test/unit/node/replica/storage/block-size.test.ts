@@ -28,6 +28,6 @@ it("only the code that runs on Node 24 reads the size of a transfer", () => {
   );
   assert.deepEqual(
     readers.map(({ path }) => path),
-    ["src/backup/transfer/restore.ts"],
+    ["operator/transfer/restore.ts"],
   );
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { imageIn } from "../../../../../node/tooling/build/image.ts";
-import { NAMESPACE } from "../../../../../node/tooling/build/install-manifest.ts";
+import { NAMESPACE } from "../../../../../node/tooling/install-manifest.ts";
 import { OPERATOR } from "../../../../../node/tooling/deploy/objects.ts";
 import {
   describeMemberUpgrades,

@@ -3,10 +3,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { chartFiles } from "../../../../../node/tooling/generate/chart-files.ts";
-import {
-  INSTALL_PATH,
-  refreshedManifest,
-} from "../../../../../node/tooling/build/install-manifest.ts";
+import { INSTALL_PATH, refreshedManifest } from "../../../../../node/tooling/install-manifest.ts";
 import { ROOT } from "../../../../support/scan.ts";
 
 describe("the chart's files", () => {

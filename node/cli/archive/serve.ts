@@ -4,19 +4,19 @@
  * runs the periodic chores, such as taking those snapshots.
  */
 import { Registry, collectDefaultMetrics } from "prom-client";
-import type { Logger } from "../../base/ports.ts";
-import type { FlagValues } from "../../process/flag.ts";
-import { openLog } from "../../process/logger.ts";
-import { prefixed } from "../../process/metrics.ts";
-import { type Probes, serveProbes } from "../../process/probes.ts";
-import { type Time, systemTime } from "../../process/time.ts";
-import { ARCHIVER, PLACE, SOURCE, STORE } from "../flags.ts";
-import { readLineage } from "../succession-notes.ts";
-import { archiveIn, openStore, required, sourceOf } from "../transfer/options.ts";
-import { ArchiveAgent } from "./agent.ts";
-import { Bases } from "./bases.ts";
-import { ArchiveState } from "./state.ts";
-import { Upkeep } from "./upkeep.ts";
+import type { Logger } from "../../../src/base/ports.ts";
+import type { FlagValues } from "../../../src/process/flag.ts";
+import { openLog } from "../../../src/process/logger.ts";
+import { prefixed } from "../../../src/process/metrics.ts";
+import { type Probes, serveProbes } from "../../../src/process/probes.ts";
+import { type Time, systemTime } from "../../../src/process/time.ts";
+import { ARCHIVER, PLACE, SOURCE, STORE } from "../../../src/backup/flags.ts";
+import { readLineage } from "../../../src/backup/succession-notes.ts";
+import { archiveIn, openStore, required, sourceOf } from "../../../src/backup/transfer/options.ts";
+import { ArchiveAgent } from "../../../src/backup/archiver/agent.ts";
+import { Bases } from "../../../src/backup/archiver/bases.ts";
+import { ArchiveState } from "../../../src/backup/archiver/state.ts";
+import { Upkeep } from "../../../src/backup/archiver/upkeep.ts";
 
 export const SERVE_FLAGS = { ...PLACE, ...SOURCE, ...ARCHIVER, ...STORE };
 type ServeOptions = FlagValues<typeof SERVE_FLAGS>;

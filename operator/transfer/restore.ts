@@ -16,24 +16,24 @@
  */
 import { lstat, mkdir, readFile, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { deleteWorkDirs, previousDirPrefix, workDirPrefix } from "../../process/restore-dir.ts";
-import { type Copy, type StoredCopy, reasonToKeep } from "../../base/copies.ts";
-import { ByteProgress } from "../../base/progress.ts";
-import { codeOf } from "../../base/errors.ts";
-import { replaceFile } from "../../process/replace-file.ts";
-import type { ObjectStore } from "../store.ts";
-import { syncDirectory } from "../../process/sync-directory.ts";
+import { deleteWorkDirs, previousDirPrefix, workDirPrefix } from "../../src/process/restore-dir.ts";
+import { type Copy, type StoredCopy, reasonToKeep } from "../../src/base/copies.ts";
+import { ByteProgress } from "../../src/base/progress.ts";
+import { codeOf } from "../../src/base/errors.ts";
+import { replaceFile } from "../../src/process/replace-file.ts";
+import type { ObjectStore } from "../../src/backup/store.ts";
+import { syncDirectory } from "../../src/process/sync-directory.ts";
 import {
   type BuiltMember,
   type RestoredMember,
   bumpOf,
   restoreMember,
   restoreSupports,
-} from "./quorate.ts";
-import { type RestoreResult, TransferError } from "./result.ts";
-import { downloadSnapshot } from "./download.ts";
-import { copySpaceBytes, restoreSpaceBytes, shortageOf } from "./space.ts";
-import { type ExpectedHashes, retryIfDamaged } from "./verify.ts";
+} from "../../src/backup/transfer/quorate.ts";
+import { type RestoreResult, TransferError } from "../../src/backup/transfer/result.ts";
+import { downloadSnapshot } from "../../src/backup/transfer/download.ts";
+import { copySpaceBytes, restoreSpaceBytes, shortageOf } from "../../src/backup/transfer/space.ts";
+import { type ExpectedHashes, retryIfDamaged } from "../../src/backup/transfer/verify.ts";
 
 export interface StoredSnapshot {
   readonly store: Pick<ObjectStore, "uri" | "get">;

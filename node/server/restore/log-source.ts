@@ -16,17 +16,17 @@ import { timeText } from "../../../src/base/time-text.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
 import { NO_MEMBER } from "../../../src/raft/types.ts";
 import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
-import { openStateMachine } from "../../server/boot/open-member.ts";
+import { openStateMachine } from "../boot/open-member.ts";
 import type { Config } from "../../base/config/config.ts";
 import { ClusterKey } from "../../../src/etcd-files/layout.ts";
 import { applyEntry } from "../../replica/storage/replay-log.ts";
-import type { CommandIo } from "../base/command-io.ts";
-import { usageError } from "./command.ts";
+import type { CommandIo } from "../../cli/base/command-io.ts";
+import { usageError } from "../../cli/offline/command.ts";
 import { ArchivedLog } from "./archived-log.ts";
 import type { MemberSource } from "./build-member.ts";
 import type { OldCluster } from "./new-cluster.ts";
 import { type CheckedFile, copyRecords, openChecked, openNewStore } from "./file-source.ts";
-import { quietOptions } from "../../server/boot/quiet-options.ts";
+import { quietOptions } from "../boot/quiet-options.ts";
 
 export interface LogSourceOptions {
   /** The folder with the archived log. */

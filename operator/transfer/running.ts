@@ -3,15 +3,20 @@
  * store with a single object, a fresh snapshot, so that the restore can read it like a stored backup.
  */
 import { existsSync } from "node:fs";
-import type { FlagValues } from "../../process/flag.ts";
-import { Client } from "../../client/client.ts";
-import { openWithPasswordFile } from "../../client/passwords.ts";
-import type { TransferIo } from "../program.ts";
-import type { ObjectStore } from "../store.ts";
-import type { FOLLOW } from "../flags.ts";
-import { LogKeeper } from "./log-keeper.ts";
-import { required } from "./options.ts";
-import { type DetailedCandidate, chooseSource, snapshotPieces, toTransferError } from "./source.ts";
+import type { FlagValues } from "../../src/process/flag.ts";
+import { Client } from "../../src/client/client.ts";
+import { openWithPasswordFile } from "../../src/client/passwords.ts";
+import type { TransferIo } from "../../src/backup/program.ts";
+import type { ObjectStore } from "../../src/backup/store.ts";
+import type { FOLLOW } from "../../src/backup/flags.ts";
+import { LogKeeper } from "../../src/backup/transfer/log-keeper.ts";
+import { required } from "../../src/backup/transfer/options.ts";
+import {
+  type DetailedCandidate,
+  chooseSource,
+  snapshotPieces,
+  toTransferError,
+} from "../../src/backup/transfer/source.ts";
 
 const SOURCE_CALL_TIMEOUT_MS = 20_000;
 const START_MS_MAX = 600_000;

@@ -3,7 +3,7 @@ import { existsSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/ports.ts";
-import type { Bootstrap } from "../../server/boot/bootstrap.ts";
+import type { Bootstrap } from "../boot/bootstrap.ts";
 import type { Config } from "../../base/config/config.ts";
 import { asOwner } from "../../replica/storage/as-owner.ts";
 import { DataDir, entriesOf, type Identity, mayBeData } from "../../replica/storage/data-dir.ts";
@@ -15,10 +15,10 @@ import {
   endRestore,
   unfinishedRestoreWalDir,
 } from "../../replica/storage/unfinished-restore.ts";
-import { createMember, takeLock } from "../../server/boot/open-member.ts";
-import { quietOptions } from "../../server/boot/quiet-options.ts";
+import { createMember, takeLock } from "../boot/open-member.ts";
+import { quietOptions } from "../boot/quiet-options.ts";
 import { beginNewCluster, type OldCluster } from "./new-cluster.ts";
-import type { Raise } from "./restore-revision.ts";
+import type { Raise } from "../../cli/offline/restore-revision.ts";
 
 /** The data of a new member. */
 export interface MemberSource {

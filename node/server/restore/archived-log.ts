@@ -25,9 +25,9 @@ import {
 import { QuorateError } from "../../../src/base/errors.ts";
 import { timeText } from "../../../src/base/time-text.ts";
 import type { EtcdFacts } from "../../../src/etcd-files/import.ts";
-import type { CommandIo } from "../base/command-io.ts";
-import { usageError } from "./command.ts";
-import { Progress } from "./output.ts";
+import type { CommandIo } from "../../cli/base/command-io.ts";
+import { usageError } from "../../cli/offline/command.ts";
+import { Progress } from "../../cli/offline/output.ts";
 
 interface SegmentFile extends IndexRange {
   readonly path: string;

@@ -3,16 +3,16 @@
  * folder has no files of an earlier cluster. It rejects if the folder has files that may be the newest and cannot be restored.
  */
 import { basename } from "node:path/posix";
-import type { ArchiveStore } from "../archiver/archive-store.ts";
-import { SKEW_MS_MAX } from "../archiver/clocks.ts";
-import { findRestore } from "../archiver/find-restore.ts";
-import { archiveOfKey } from "../archiver/layout.ts";
-import { readSuccession, unreadableText } from "../archiver/lineage.ts";
-import { restorableSpans } from "../archiver/restorable.ts";
-import { type BackupFolder, readBackupFolder } from "../backup-succession.ts";
-import type { BrokenBackup } from "../list-backups.ts";
-import type { Candidate } from "../newest-state.ts";
-import { type ObjectStore, StoreError } from "../store.ts";
+import type { ArchiveStore } from "../../src/backup/archiver/archive-store.ts";
+import { SKEW_MS_MAX } from "../../src/backup/archiver/clocks.ts";
+import { findRestore } from "../../src/backup/archiver/find-restore.ts";
+import { archiveOfKey } from "../../src/backup/archiver/layout.ts";
+import { readSuccession, unreadableText } from "../../src/backup/archiver/lineage.ts";
+import { restorableSpans } from "../../src/backup/archiver/restorable.ts";
+import { type BackupFolder, readBackupFolder } from "../../src/backup/backup-succession.ts";
+import type { BrokenBackup } from "../../src/backup/list-backups.ts";
+import type { Candidate } from "../../src/backup/newest-state.ts";
+import { type ObjectStore, StoreError } from "../../src/backup/store.ts";
 import {
   type Period,
   type Succession,
@@ -21,9 +21,9 @@ import {
   endsWith,
   fateOf,
   isNoted,
-} from "../succession.ts";
-import { lastStateOf, readNotes } from "../succession-notes.ts";
-import { type NewestResult, TransferError } from "./result.ts";
+} from "../../src/backup/succession.ts";
+import { lastStateOf, readNotes } from "../../src/backup/succession-notes.ts";
+import { type NewestResult, TransferError } from "../../src/backup/transfer/result.ts";
 
 const NOTHING: NewestResult = { kind: "newest", newest: null, continued: [] };
 /** The limits of the search for archives in other folders, since a bucket may have any number of unrelated objects. */

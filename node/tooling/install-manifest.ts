@@ -9,10 +9,10 @@ import { createHash } from "node:crypto";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, parseAllDocuments, stringify } from "yaml";
-import { QUORATE_VERSION } from "../../../src/base/version.ts";
-import { DEFAULT_REPOSITORY } from "../../../operator/runtime/config.ts";
-import { RULE_SETS } from "../generate/chart-files.ts";
-import type { Image } from "./image.ts";
+import { QUORATE_VERSION } from "../../src/base/version.ts";
+import { DEFAULT_REPOSITORY } from "../../operator/runtime/config.ts";
+import { RULE_SETS } from "./generate/chart-files.ts";
+import type { Image } from "./build/image.ts";
 
 /** Path from the repository's root. */
 export const INSTALL_PATH = "manifests/install.yaml";

@@ -3,14 +3,14 @@
  * database, followed by its SHA-256 checksum. A database that was copied from etcd's data directory has no checksum.
  */
 import { type FileHandle, open } from "node:fs/promises";
-import { QuorateError, codeOf } from "../../../src/base/errors.ts";
-import { isPipe } from "../../../src/base/user-file.ts";
-import type { CommandIo } from "../base/command-io.ts";
-import { readAt, sourceOf } from "../../../src/etcd-files/file-bytes.ts";
-import { EtcdFile } from "../../../src/etcd-files/import.ts";
+import { QuorateError, codeOf } from "../base/errors.ts";
+import { isPipe } from "../base/user-file.ts";
+import type { CommandIo } from "../../node/cli/base/command-io.ts";
+import { readAt, sourceOf } from "./file-bytes.ts";
+import { EtcdFile } from "./import.ts";
 import { HashedSource } from "./hashed-source.ts";
-import { refusePlaceholder } from "../../replica/storage/placeholder.ts";
-import { Progress } from "./output.ts";
+import { refusePlaceholder } from "../../node/replica/storage/placeholder.ts";
+import { Progress } from "../../node/cli/offline/output.ts";
 
 const DIGEST_BYTES = 32;
 /** The size of a database is a multiple of this. So a file whose size is a multiple plus `DIGEST_BYTES` ends with a checksum. */

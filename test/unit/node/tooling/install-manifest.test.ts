@@ -3,13 +3,13 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { parse } from "yaml";
-import { imageIn } from "../../../../../node/tooling/build/image.ts";
+import { imageIn } from "../../../../node/tooling/build/image.ts";
 import {
   DEFAULT_IMAGE,
   INSTALL_PATH,
   withImage,
-} from "../../../../../node/tooling/build/install-manifest.ts";
-import { ROOT } from "../../../../support/scan.ts";
+} from "../../../../node/tooling/install-manifest.ts";
+import { ROOT } from "../../../support/scan.ts";
 
 const MANIFEST = readFileSync(join(ROOT, INSTALL_PATH), "utf8");
 const OWN = imageIn("registry.example/quorate", "1.0.0");

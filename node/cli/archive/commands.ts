@@ -4,13 +4,13 @@ import { accessSync, constants, statSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { shellWord } from "../../base/shell-word.ts";
-import { columnsOf } from "../../base/terminal-text.ts";
-import { timeText } from "../../base/time-text.ts";
-import { exactCommand } from "../../process/exact-words.ts";
-import type { FlagValues } from "../../process/flag.ts";
-import { openLog } from "../../process/logger.ts";
-import { systemTime } from "../../process/time.ts";
+import { shellWord } from "../../../src/base/shell-word.ts";
+import { columnsOf } from "../../../src/base/terminal-text.ts";
+import { timeText } from "../../../src/base/time-text.ts";
+import { exactCommand } from "../../../src/process/exact-words.ts";
+import type { FlagValues } from "../../../src/process/flag.ts";
+import { openLog } from "../../../src/process/logger.ts";
+import { systemTime } from "../../../src/process/time.ts";
 import {
   CLUSTER_ID,
   EXTRACT,
@@ -21,7 +21,7 @@ import {
   STORE,
   TARGET,
   WORK,
-} from "../flags.ts";
+} from "../../../src/backup/flags.ts";
 import {
   type BackupProgram,
   command,
@@ -33,9 +33,9 @@ import {
   timed,
   type TransferIo,
   transferIo,
-} from "../program.ts";
-import { leftBehindBy } from "../succession.ts";
-import { lastStateOf } from "../succession-notes.ts";
+} from "../../../src/backup/program.ts";
+import { leftBehindBy } from "../../../src/backup/succession.ts";
+import { lastStateOf } from "../../../src/backup/succession-notes.ts";
 import {
   archiveIn,
   openStore,
@@ -43,8 +43,8 @@ import {
   sourceOf,
   targetFlags,
   fetchOptionsOf,
-} from "../transfer/options.ts";
-import { cannotRun } from "../transfer/quorate.ts";
+} from "../../../src/backup/transfer/options.ts";
+import { cannotRun } from "../../../src/backup/transfer/quorate.ts";
 import {
   EXIT_PERMANENT,
   TransferError,
@@ -53,19 +53,19 @@ import {
   exitCodeOf,
   misconfigured,
   toFailure,
-} from "../transfer/result.ts";
-import { fetchSnapshot } from "../transfer/stored-snapshot.ts";
-import { fetchArchive } from "./fetch.ts";
-import { findSpans } from "./find-restore.ts";
-import { keptIn, keptSnapshotOf } from "./kept.ts";
-import { readContents, readSuccession } from "./lineage.ts";
-import { listSources } from "./list.ts";
-import { checkOldestSnapshots } from "./oldest-snapshots.ts";
+} from "../../../src/backup/transfer/result.ts";
+import { fetchSnapshot } from "../../../src/backup/transfer/stored-snapshot.ts";
+import { fetchArchive } from "../../../src/backup/archiver/fetch.ts";
+import { findSpans } from "../../../src/backup/archiver/find-restore.ts";
+import { keptIn, keptSnapshotOf } from "../../../src/backup/archiver/kept.ts";
+import { readContents, readSuccession } from "../../../src/backup/archiver/lineage.ts";
+import { listSources } from "../../../src/backup/archiver/list.ts";
+import { checkOldestSnapshots } from "../../../src/backup/archiver/oldest-snapshots.ts";
 import { outcomeText } from "./outcome-text.ts";
-import { proveArchive } from "./prove.ts";
+import { proveArchive } from "../../../src/backup/archiver/prove.ts";
 import { serve, SERVE_FLAGS } from "./serve.ts";
-import { ArchiveState, type ArchiveStatus } from "./state.ts";
-import { verifyArchive } from "./verify-archive.ts";
+import { ArchiveState, type ArchiveStatus } from "../../../src/backup/archiver/state.ts";
+import { verifyArchive } from "../../../src/backup/archiver/verify-archive.ts";
 
 /**
  * What a command returns: an `ArchiveStatus` for `status`, null if there is no result to print, and otherwise a `TransferResult`,

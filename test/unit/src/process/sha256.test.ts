@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
-import { openSha256, THREAD_BYTES_MIN } from "../../../../../node/base/runtime/sha256.ts";
+import { openSha256, THREAD_BYTES_MIN } from "../../../../src/process/sha256.ts";
 
 const KIB = 1024;
 

@@ -1,19 +1,19 @@
 /** Entry point of `npm run deploy`, `undeploy`, `release`, and `tarball`. */
-import { ETCD_VERSION } from "../../../src/base/version.ts";
-import { type Command, findCommand } from "../../../src/process/command.ts";
+import { ETCD_VERSION } from "../../src/base/version.ts";
+import { type Command, findCommand } from "../../src/process/command.ts";
 import {
   describeProblem,
   type FlagProblem,
   parseFlags,
   PLAIN,
-} from "../../../src/process/flag-parser.ts";
-import { boolean, flagHelp, type FlagTable, text } from "../../../src/process/flag.ts";
-import { deploy } from "./deploy.ts";
-import { BUILDERS } from "../build/image.ts";
-import { Failure, say } from "../build/programs.ts";
-import { release } from "../build/release.ts";
-import { ARCHITECTURES, tarball } from "../build/tarball.ts";
-import { undeploy } from "./undeploy.ts";
+} from "../../src/process/flag-parser.ts";
+import { boolean, flagHelp, type FlagTable, text } from "../../src/process/flag.ts";
+import { deploy } from "./deploy/deploy.ts";
+import { BUILDERS } from "./build/image.ts";
+import { Failure, say } from "./programs.ts";
+import { release } from "./build/release.ts";
+import { ARCHITECTURES, tarball } from "./build/tarball.ts";
+import { undeploy } from "./deploy/undeploy.ts";
 
 // A flag's help text ends with its default in parentheses, if there is one.
 const CLUSTER = {

@@ -1,6 +1,6 @@
 /** Checks a snapshot file and copies its records into a new store, for `quorate snapshot restore` and `snapshot extract`. */
 import { openStore } from "../../../src/backend/open-store.ts";
-import { BOOTSTRAP_INDEX, BOOTSTRAP_TERM } from "../../server/boot/open-member.ts";
+import { BOOTSTRAP_INDEX, BOOTSTRAP_TERM } from "../boot/open-member.ts";
 import { recordsForFollowing } from "../../../src/etcd-files/following.ts";
 import type {
   EtcdFacts,
@@ -8,11 +8,11 @@ import type {
   EtcdReading,
   ImportedRecord,
 } from "../../../src/etcd-files/import.ts";
-import type { CommandIo } from "../base/command-io.ts";
+import type { CommandIo } from "../../cli/base/command-io.ts";
 import type { MemberSource } from "./build-member.ts";
 import type { OldCluster } from "./new-cluster.ts";
-import { Progress } from "./output.ts";
-import { SnapshotFile } from "./snapshot-file.ts";
+import { Progress } from "../../cli/offline/output.ts";
+import { SnapshotFile } from "../../../src/etcd-files/snapshot-file.ts";
 import { StoreWriter } from "../../replica/storage/store-writer.ts";
 
 /** A snapshot that was read to its end. */

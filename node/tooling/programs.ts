@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join, resolve } from "node:path";
 
 /** The root of the checkout, in which all programs run. */
-export const ROOT: string = join(import.meta.dirname, "../../..");
+export const ROOT: string = join(import.meta.dirname, "../..");
 const OUTPUT_BYTES_MAX = 256 * 2 ** 20;
 
 /** An expected failure. Its message says what to do, and is printed without a stack trace. */

@@ -4,8 +4,8 @@
  */
 import { createHash } from "node:crypto";
 import { Worker } from "node:worker_threads";
-import { QuorateError } from "../../../src/base/errors.ts";
-import { THREAD_FLAGS, threadScript } from "../../../src/base/thread-script.ts";
+import { QuorateError } from "../base/errors.ts";
+import { THREAD_FLAGS, threadScript } from "../base/thread-script.ts";
 import type { Sha256Task } from "./sha256-thread.ts";
 
 /** Hashing fewer bytes takes less time than starting a thread. */

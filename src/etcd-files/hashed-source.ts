@@ -3,9 +3,9 @@
  * those of Quorate's snapshots do. Whatever is left is read at the end.
  */
 import type { FileHandle } from "node:fs/promises";
-import type { ByteSource } from "../../../src/etcd-files/bbolt/pages.ts";
-import { readAt } from "../../../src/etcd-files/file-bytes.ts";
-import { type Sha256, openSha256 } from "../../base/runtime/sha256.ts";
+import type { ByteSource } from "./bbolt/pages.ts";
+import { readAt } from "./file-bytes.ts";
+import { type Sha256, openSha256 } from "../process/sha256.ts";
 
 /** The most bytes that are read only for the hash at a time. A read that is further ahead of the hash does not advance it. */
 const READ_BYTES = 1024 * 1024;

@@ -1,9 +1,9 @@
 /** Formats the result of a one-time archive command for a terminal. A pipe gets JSON instead. */
 import { dirname } from "node:path/posix";
-import { columns, size } from "../../base/columns.ts";
-import type { ListResult, TransferResult } from "../transfer/result.ts";
-import type { KeptHistory, KeptSnapshot } from "./kept.ts";
-import type { ArchiveStatus } from "./state.ts";
+import { columns, size } from "../../../src/base/columns.ts";
+import type { ListResult, TransferResult } from "../../../src/backup/transfer/result.ts";
+import type { KeptHistory, KeptSnapshot } from "../../../src/backup/archiver/kept.ts";
+import type { ArchiveStatus } from "../../../src/backup/archiver/state.ts";
 
 export function outcomeText(outcome: TransferResult | ArchiveStatus): string {
   if (!("kind" in outcome)) return statusText(outcome);

@@ -1,7 +1,7 @@
 /** Implements `transfer exists`, which finds the files that a restore could not read. */
-import { coldErrorOf, lookUp, type ObjectStore } from "../store.ts";
-import type { TransferIo } from "../program.ts";
-import type { ExistsResult } from "./result.ts";
+import { coldErrorOf, lookUp, type ObjectStore } from "../../src/backup/store.ts";
+import type { TransferIo } from "../../src/backup/program.ts";
+import type { ExistsResult } from "../../src/backup/transfer/result.ts";
 
 /** Rejects if the store fails, because that says nothing about its files. */
 export async function runExists(

@@ -1,7 +1,7 @@
 /** `transfer delete`: deletes the files of a backup from its store. */
-import { backupFolder, manifestKey, snapshotKey } from "../layout.ts";
-import type { ObjectStore } from "../store.ts";
-import type { DeleteResult } from "./result.ts";
+import { backupFolder, manifestKey, snapshotKey } from "../../src/backup/layout.ts";
+import type { ObjectStore } from "../../src/backup/store.ts";
+import type { DeleteResult } from "../../src/backup/transfer/result.ts";
 
 export interface DeleteOptions {
   readonly store: ObjectStore;

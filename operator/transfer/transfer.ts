@@ -3,10 +3,10 @@
  * `operator/backup/jobs` write its command line. The store in this file is the object store that holds the backups.
  */
 import { writeFileSync } from "node:fs";
-import type { FlagValues } from "../../process/flag.ts";
-import { checkRestore, fetchArchive } from "../archiver/fetch.ts";
-import { type BackupFolder, reviewBackups } from "../backup-succession.ts";
-import { ClaimStore } from "../claim.ts";
+import type { FlagValues } from "../../src/process/flag.ts";
+import { checkRestore, fetchArchive } from "../../src/backup/archiver/fetch.ts";
+import { type BackupFolder, reviewBackups } from "../../src/backup/backup-succession.ts";
+import { ClaimStore } from "../../src/backup/claim.ts";
 import {
   ARCHIVER,
   BACKUP,
@@ -24,7 +24,7 @@ import {
   SOURCE,
   STORE,
   TARGET,
-} from "../flags.ts";
+} from "../../src/backup/flags.ts";
 import {
   type BackupProgram,
   command,
@@ -35,12 +35,12 @@ import {
   timed,
   type TransferIo,
   transferIo,
-} from "../program.ts";
-import { startRelay } from "../relay.ts";
-import { untilAborted } from "../store-attempt.ts";
-import type { ObjectStore } from "../store.ts";
-import { readLineage } from "../succession-notes.ts";
-import { runBackup } from "./backup.ts";
+} from "../../src/backup/program.ts";
+import { startRelay } from "../../src/backup/relay.ts";
+import { untilAborted } from "../../src/backup/store-attempt.ts";
+import type { ObjectStore } from "../../src/backup/store.ts";
+import { readLineage } from "../../src/backup/succession-notes.ts";
+import { runBackup } from "../../src/backup/transfer/backup.ts";
 import { runDelete } from "./delete.ts";
 import { runExists } from "./exists.ts";
 import { findNewestArchived, findNewestBackup } from "./newest.ts";
@@ -53,8 +53,8 @@ import {
   sourceOf,
   targetFlags,
   fetchOptionsOf,
-} from "./options.ts";
-import { checkRestoresArchives } from "./quorate.ts";
+} from "../../src/backup/transfer/options.ts";
+import { checkRestoresArchives } from "../../src/backup/transfer/quorate.ts";
 import {
   type RestoreOptions,
   type SnapshotInfo,
@@ -68,10 +68,10 @@ import {
   encodeResult,
   exitCodeOf,
   toFailure,
-} from "./result.ts";
+} from "../../src/backup/transfer/result.ts";
 import { RunningCluster } from "./running.ts";
-import { snapshotInfoOf } from "./stored-snapshot.ts";
-import { verifySnapshot, retryIfDamaged } from "./verify.ts";
+import { snapshotInfoOf } from "../../src/backup/transfer/stored-snapshot.ts";
+import { verifySnapshot, retryIfDamaged } from "../../src/backup/transfer/verify.ts";
 
 /** The flags that name the data to restore or verify: a snapshot, or a point in an archive. */
 const STORED_DATA_FLAGS = { ...SNAPSHOT, ...PLACE, ...TARGET, ...ONE_TIME, ...STORE, ...RELAYED };

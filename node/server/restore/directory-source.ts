@@ -9,8 +9,8 @@ import { createHash } from "node:crypto";
 import { mkdir } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { QuorateError } from "../../../src/base/errors.ts";
-import { copyStore } from "../../server/boot/copy-aside.ts";
-import { openStateMachine, takeLock } from "../../server/boot/open-member.ts";
+import { copyStore } from "../boot/copy-aside.ts";
+import { openStateMachine, takeLock } from "../boot/open-member.ts";
 import type { Config } from "../../base/config/config.ts";
 import { asOwner } from "../../replica/storage/as-owner.ts";
 import { DataDir, type Identity } from "../../replica/storage/data-dir.ts";
@@ -18,10 +18,10 @@ import { refuseOutvotedStore } from "../../replica/storage/discard-store.ts";
 import { ReadOnlyLog } from "../../replica/storage/read-only-log.ts";
 import { replayWholeLog } from "../../replica/storage/replay-log.ts";
 import { refuseUnfinishedRestore } from "../../replica/storage/unfinished-restore.ts";
-import type { CommandIo } from "../base/command-io.ts";
+import type { CommandIo } from "../../cli/base/command-io.ts";
 import type { MemberSource } from "./build-member.ts";
 import type { OldCluster } from "./new-cluster.ts";
-import { quietOptions } from "../../server/boot/quiet-options.ts";
+import { quietOptions } from "../boot/quiet-options.ts";
 
 export class DirectorySource implements MemberSource {
   /** Identifies the source's data. The IDs of the new cluster and its member are derived from it. */
