@@ -10,7 +10,7 @@ endOnUnhandledSignals();
 ensurePromptExit();
 const [command, ...rest] = exactArguments();
 if (command === "transfer" || command === "archive") {
-  const { runAsProcess } = await import("../src/backup/program.ts");
+  const { runAsProcess } = await import("./run-as-process.ts");
   const program =
     command === "transfer"
       ? await import("./transfer/transfer.ts")

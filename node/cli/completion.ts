@@ -1,6 +1,7 @@
 /**
  * Implements `quorate completion`, which prints the completion script for a shell, and computes the suggestions for that script.
  */
+import { usageError } from "../../src/base/errors.ts";
 import {
   type Candidate,
   completeCommand,
@@ -9,10 +10,12 @@ import {
 import type { Command } from "../../src/process/command.ts";
 import { FLAGS } from "../base/config/flags.ts";
 import type { CommandIo } from "./base/command-io.ts";
-import { loadCommands } from "./commands.ts";
 import { SCRIPTS, scriptOf } from "./base/completion-scripts.ts";
 import { FORMATS, GLOBAL_FLAGS } from "./ctl/globals.ts";
-import { command, runOffline, usageError } from "./offline/command.ts";
+import { command, runOffline } from "./offline/command.ts";
+
+/** Returns the commands of `quorate`, with the flags and subcommands of those that begin with `firstWord`. */
+type LoadCommands = (firstWord: string) => Promise<readonly Command[]>;
 
 export const COMMAND = command({
   usage: "SHELL",
@@ -30,16 +33,23 @@ export const COMMAND = command({
  * Runs `quorate completion`. The completion scripts call `completion next WORD…`, which prints the possible completions of the
  * last word. Each line has a completion, a tab, and an explanation.
  */
-export async function run(args: readonly string[], io: CommandIo): Promise<number> {
+export async function runCompletion(
+  load: LoadCommands,
+  args: readonly string[],
+  io: CommandIo,
+): Promise<number> {
   const [first, ...words] = args;
   if (first !== "next") return await runOffline("completion", COMMAND, args, io);
-  const lines = (await candidatesFor(words)).map(({ word, help }) => `${word}\t${help}\n`);
+  const lines = (await candidatesFor(load, words)).map(({ word, help }) => `${word}\t${help}\n`);
   io.stdout.write(lines.join(""));
   return 0;
 }
 
-async function candidatesFor(words: readonly string[]): Promise<readonly Candidate[]> {
-  const found = completeCommand(await allCommands(words[0] ?? ""), words);
+async function candidatesFor(
+  load: LoadCommands,
+  words: readonly string[],
+): Promise<readonly Candidate[]> {
+  const found = completeCommand(await allCommands(load, words[0] ?? ""), words);
   if (found.kind === "words") return found.candidates;
   // Of all values, only those of --write-out are completed. Keys, files, and other values get no suggestions.
   if (found.kind !== "value" || found.flag !== "write-out") return [];
@@ -48,12 +58,12 @@ async function candidatesFor(words: readonly string[]): Promise<readonly Candida
 }
 
 /** Lists the commands to complete. Only those that begin with `firstWord` are loaded with their flags and subcommands. */
-async function allCommands(firstWord: string): Promise<readonly Command[]> {
+async function allCommands(load: LoadCommands, firstWord: string): Promise<readonly Command[]> {
   const ctlCommands = firstWord === "ctl" ? (await import("./ctl/commands.ts")).CTL_COMMANDS : [];
   return [
     // `quorate` without a command runs a member.
     { words: "", help: "", flags: FLAGS },
-    ...(await loadCommands(firstWord)),
+    ...(await load(firstWord)),
     ...Object.keys(SCRIPTS).map((shell) => ({ words: `completion ${shell}`, help: "" })),
     { words: "ctl", help: "", flags: GLOBAL_FLAGS },
     ...ctlCommands.map((each) => ({ ...each, words: `ctl ${each.words}` })),

@@ -10,8 +10,8 @@ import { type Program, programOf } from "../base/runtime/program.ts";
 
 /** Loads the commands for each name under which the executable can be started. */
 const PROGRAMS: Readonly<Record<Program, () => Promise<RunCommand>>> = {
-  quorate: async () => (await import("./commands.ts")).runCommand,
-  etcd: async () => (await import("./commands.ts")).runCommand,
+  quorate: async () => (await import("./dispatch.ts")).runCommand,
+  etcd: async () => (await import("./dispatch.ts")).runCommand,
   etcdctl: async () => (await import("./ctl/ctl.ts")).run,
   etcdutl: async () => (await import("./ctl/etcdutl.ts")).run,
 };

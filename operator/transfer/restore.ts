@@ -16,6 +16,7 @@
  */
 import { lstat, mkdir, readFile, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import type { SnapshotInfo } from "../../src/backup/transfer/stored-snapshot.ts";
 import { deleteWorkDirs, previousDirPrefix, workDirPrefix } from "../../src/process/restore-dir.ts";
 import { type Copy, type StoredCopy, reasonToKeep } from "../../src/base/copies.ts";
 import { ByteProgress } from "../../src/base/progress.ts";
@@ -33,7 +34,7 @@ import {
 import { type RestoreResult, TransferError } from "../../src/backup/transfer/result.ts";
 import { downloadSnapshot } from "../../src/backup/transfer/download.ts";
 import { copySpaceBytes, restoreSpaceBytes, shortageOf } from "../../src/backup/transfer/space.ts";
-import { type ExpectedHashes, retryIfDamaged } from "../../src/backup/transfer/verify.ts";
+import { retryIfDamaged } from "../../src/backup/transfer/verify.ts";
 
 export interface StoredSnapshot {
   readonly store: Pick<ObjectStore, "uri" | "get">;
@@ -88,15 +89,6 @@ export interface RestoreOptions {
   readonly signal: AbortSignal;
   readonly now: () => number;
   readonly log: (line: string) => void;
-}
-
-/** What the manifest and the flags say about a stored snapshot. */
-export interface SnapshotInfo {
-  readonly expected: ExpectedHashes;
-  /** Size of the uncompressed snapshot; null if unknown. */
-  readonly sizeBytes: number | null;
-  /** The cluster that was backed up. Null if the file has no manifest, and absent for a running cluster. */
-  readonly clusterId?: string | null;
 }
 
 /** Earlier releases also wrote `dropsPrevious`, which is ignored. */

@@ -55,13 +55,7 @@ import {
   fetchOptionsOf,
 } from "../../src/backup/transfer/options.ts";
 import { checkRestoresArchives } from "../../src/backup/transfer/quorate.ts";
-import {
-  type RestoreOptions,
-  type SnapshotInfo,
-  type StoredLog,
-  runReplace,
-  runRestore,
-} from "./restore.ts";
+import { type RestoreOptions, type StoredLog, runReplace, runRestore } from "./restore.ts";
 import {
   type BackupResult,
   type TransferResult,
@@ -70,7 +64,7 @@ import {
   toFailure,
 } from "../../src/backup/transfer/result.ts";
 import { RunningCluster } from "./running.ts";
-import { snapshotInfoOf } from "../../src/backup/transfer/stored-snapshot.ts";
+import { snapshotInfoOf, type SnapshotInfo } from "../../src/backup/transfer/stored-snapshot.ts";
 import { verifySnapshot, retryIfDamaged } from "../../src/backup/transfer/verify.ts";
 
 /** The flags that name the data to restore or verify: a snapshot, or a point in an archive. */

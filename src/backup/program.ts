@@ -184,16 +184,3 @@ export function transferIo({ stdout, stderr, signal, ownCommand }: ProcessIo): T
     now: () => Date.now(),
   };
 }
-
-/** Runs a program as the whole process, and exits with the program's exit code. */
-export async function runAsProcess(
-  { run }: { readonly run: (args: readonly string[], io: ProcessIo) => Promise<number> },
-  args: readonly string[],
-): Promise<void> {
-  const abort = new AbortController();
-  // Only the first signal is handled: a second one ends the process as usual.
-  for (const name of ["SIGINT", "SIGTERM"] as const)
-    process.once(name, () => abort.abort(new Error(`received ${name}`)));
-  const { stdout, stderr } = process;
-  process.exit(await run(args, { stdout, stderr, signal: abort.signal }));
-}

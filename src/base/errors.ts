@@ -53,6 +53,11 @@ export class QuorateError extends Error {
   }
 }
 
+/** Creates the error for wrong arguments, with which a command of `quorate` exits with 2. */
+export function usageError(text: string): QuorateError {
+  return new QuorateError("configuration", text);
+}
+
 /** The code of an error of the system or of a library, such as ENOENT. Null if it has none. */
 export function codeOf(error: unknown): string | null {
   return error instanceof Error && "code" in error ? String(error.code) : null;

@@ -6,6 +6,13 @@ import { span } from "./time-text.ts";
 export const PROGRESS_LEAD = "progress: ";
 const LOGGED_EVERY_MS = 10_000;
 
+/** Lets the caller of a long operation show its progress, and abort it. */
+export interface ProgressMonitor {
+  readonly signal: AbortSignal;
+  /** Begins a step, such as "writing". The step ends when it is disposed of, and its `add` throws once `signal` is aborted. */
+  begin(label: string, totalBytes: number): Disposable & { add(bytes: number): void };
+}
+
 export class ByteProgress {
   /** 0 if it is unknown. */
   totalBytes: number;

@@ -1,20 +1,14 @@
 /**
- * Opens a snapshot file for the commands that work without a cluster, such as `quorate snapshot status`. The file is an etcd
- * database, followed by its SHA-256 checksum. A database that was copied from etcd's data directory has no checksum.
+ * Reads a snapshot file, which is an etcd database followed by its SHA-256 checksum. A database that was copied from etcd's data
+ * directory has no checksum.
  */
-import { type FileHandle, open } from "node:fs/promises";
-import { QuorateError, codeOf } from "../base/errors.ts";
-import { isPipe } from "../base/user-file.ts";
-import type { CommandIo } from "../../node/cli/base/command-io.ts";
+import type { FileHandle } from "node:fs/promises";
+import { QuorateError } from "../base/errors.ts";
+import type { ProgressMonitor } from "../base/progress.ts";
 import { readAt, sourceOf } from "./file-bytes.ts";
 import { EtcdFile } from "./import.ts";
 import { HashedSource } from "./hashed-source.ts";
-import { refusePlaceholder } from "../../node/replica/storage/placeholder.ts";
-import { Progress } from "../../node/cli/offline/output.ts";
-
-const DIGEST_BYTES = 32;
-/** The size of a database is a multiple of this. So a file whose size is a multiple plus `DIGEST_BYTES` ends with a checksum. */
-const SECTOR_BYTES = 512;
+import { DIGEST_BYTES, endsWithDigest } from "./snapshot-digest.ts";
 
 export class SnapshotFile {
   readonly path: string;
@@ -23,12 +17,11 @@ export class SnapshotFile {
   readonly #databaseBytes: number;
   readonly #hasDigest: boolean;
 
-  /** Opens the file. Rejects with "corruption" if it is not a database, and with "configuration" if it cannot be read. */
-  static async open(path: string): Promise<SnapshotFile> {
-    const handle = await openFile(path);
+  /** Takes over `handle`, and closes it after an error. Rejects with "corruption" if the file is not a database. */
+  static async from(path: string, handle: FileHandle): Promise<SnapshotFile> {
     try {
       const { size } = await handle.stat();
-      const hasDigest = size % SECTOR_BYTES === DIGEST_BYTES;
+      const hasDigest = endsWithDigest(size);
       const databaseBytes = hasDigest ? size - DIGEST_BYTES : size;
       const database = await EtcdFile.open(sourceOf(handle, databaseBytes));
       return new SnapshotFile(path, handle, database, databaseBytes, hasDigest);
@@ -60,10 +53,13 @@ export class SnapshotFile {
    * Resolves with the SHA-256 of the database. `policy` says how to treat the checksum at the end of the file. Rejects with
    * "corruption" if that checksum differs and is not `ignored`, and with "configuration" if it is missing but `required`.
    */
-  async checkDigest(io: CommandIo, policy: "required" | "ifPresent" | "ignored"): Promise<Buffer> {
+  async checkDigest(
+    monitor: ProgressMonitor,
+    policy: "required" | "ifPresent" | "ignored",
+  ): Promise<Buffer> {
     const isCompared = policy === "required" || (policy === "ifPresent" && this.#hasDigest);
     const expected = isCompared ? await this.storedDigest() : null;
-    using progress = new Progress(io, "comparing the checksum", this.#databaseBytes);
+    using progress = monitor.begin("comparing the checksum", this.#databaseBytes);
     using source = new HashedSource(this.#handle, this.#databaseBytes);
     return this.#compare(await source.digest((bytes) => progress.add(bytes)), expected);
   }
@@ -113,23 +109,6 @@ export class SnapshotFile {
 
   async close(): Promise<void> {
     await this.#handle.close();
-  }
-}
-
-async function openFile(path: string): Promise<FileHandle> {
-  if (isPipe(path)) {
-    throw new QuorateError(
-      "configuration",
-      `${path} is a pipe, but reading a snapshot requires random access: save it to a file first`,
-    );
-  }
-  refusePlaceholder(path);
-  try {
-    return await open(path === "-" ? "/dev/stdin" : path, "r");
-  } catch (error) {
-    const code = codeOf(error) ?? "";
-    const reason = code === "ENOENT" ? "does not exist" : `cannot be read (${code})`;
-    throw new QuorateError("configuration", `${path} ${reason}`, error);
   }
 }
 

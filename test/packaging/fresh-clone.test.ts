@@ -23,9 +23,8 @@ for (const name of DEPLOYMENT)
     using standIns = new StandIns({ npm: "" }, ["sh", "node"]);
     const { folder } = standIns;
     const command = [...cloneInto(folder, name), "--", "--output=a b"];
-    mkdirSync(join(folder, "clone/node/tooling/deploy"), { recursive: true });
     const program = "console.log(process.argv.slice(2).join())";
-    writeFileSync(join(folder, "clone/node/tooling/deploy/commands.ts"), program);
+    writeFileSync(join(folder, "clone/node/tooling/commands.ts"), program);
     // As an interrupted installation leaves it.
     mkdirSync(join(folder, "clone/node_modules"));
     assert.equal(await succeed(command, { env: { PATH: folder } }), `${name},--output=a b\n`);

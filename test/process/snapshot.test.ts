@@ -14,11 +14,11 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { openSnapshot } from "../../node/server/restore/open-snapshot.ts";
 import { type Fields, MemberClient, pauseAfterFirst, statusOf } from "../support/client.ts";
 import { Cluster, commandOf, refusingEndpoint, restoreFlags } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { run } from "../support/tools.ts";
-import { SnapshotFile } from "../../src/etcd-files/snapshot-file.ts";
 import { crc32c } from "../../src/base/checksum.ts";
 import { command, type CommandOutcome } from "../support/command-io.ts";
 import { ask, putMany, readAll, STABLE, withClient, withMembers } from "../support/members.ts";
@@ -40,7 +40,7 @@ async function beginSnapshot(client: MemberClient): Promise<{ cancel(): void }> 
 async function hashOfFile(file: string): Promise<number> {
   let [crc, bucket] = [0, ""];
   const unhashed = new Set(["consistent_index", "term", "storageVersion"]);
-  const snapshot = await SnapshotFile.open(file);
+  const snapshot = await openSnapshot(file);
   const reading = await snapshot.database.read({
     onBucket: (name) => {
       bucket = name;

@@ -3,7 +3,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { Writable, Readable } from "node:stream";
 import { parse } from "yaml";
 import { flagLines } from "../../src/process/command.ts";
-import { runCommand } from "../../node/cli/commands.ts";
+import { runCommand } from "../../node/cli/dispatch.ts";
 import { FLAG_NAMES } from "../../node/base/config/flags.ts";
 import { metricsOf } from "../../node/cli/archive/serve.ts";
 import { SUBCOMMANDS as ARCHIVE_COMMANDS } from "../../node/cli/archive/commands.ts";
@@ -263,7 +263,7 @@ function fields(schema: unknown, path: string): (readonly [string, string])[] {
 }
 
 function operatorWords(): Names {
-  const code = readTree(["operator", "src/backup"], /\.ts$/).filter(
+  const code = readTree(["operator", "src/backup", "node/cli/archive"], /\.ts$/).filter(
     ({ path }) => !path.startsWith("operator/api/"),
   );
   code.push(...readTree(["src/base"], /^columns\.ts$/));

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { PassThrough, Readable } from "node:stream";
 import { type CommandIo } from "../../node/cli/base/command-io.ts";
-import { runCommand } from "../../node/cli/commands.ts";
+import { runCommand } from "../../node/cli/dispatch.ts";
 
 export interface CommandOutcome {
   readonly code: number;

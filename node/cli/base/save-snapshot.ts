@@ -2,9 +2,10 @@
 import { randomBytes } from "node:crypto";
 import { type FileHandle, lstat, readdir, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { checkedSnapshot, DIGEST_BYTES } from "../../../src/backup/transfer/streams.ts";
+import { checkedSnapshot } from "../../../src/backup/transfer/streams.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { SnapshotPiece } from "../../../src/client/maintenance.ts";
+import { DIGEST_BYTES } from "../../../src/etcd-files/snapshot-digest.ts";
 import { replaceFile } from "../../../src/process/replace-file.ts";
 import type { CommandIo } from "./command-io.ts";
 

@@ -138,7 +138,7 @@ export class Context<OwnFlags extends FlagTable = NoFlags> {
   async endpoints(): Promise<string[]> {
     if (this.flags["discovery-srv"] === "") return this.flags.endpoints;
     this.#discoveredEndpoints ??= import("./discover.ts").then((module) =>
-      module.discoverEndpoints(this),
+      module.discoverEndpoints(this.flags, (line) => this.warn(line)),
     );
     return await unlessAborted(this.#discoveredEndpoints, this.io.signal);
   }

@@ -1,7 +1,7 @@
 /** Implements `quorate ctl snapshot save`. The file appears once it is complete. */
 import { TransferError } from "../../../src/backup/transfer/result.ts";
-import { DIGEST_BYTES } from "../../../src/backup/transfer/streams.ts";
 import { timeoutSignal } from "../../../src/base/timer.ts";
+import { DIGEST_BYTES } from "../../../src/etcd-files/snapshot-digest.ts";
 import { chooseMember } from "../base/choose-member.ts";
 import { type SavedSnapshot, saveSnapshot } from "../base/save-snapshot.ts";
 import { type Context, command } from "./context.ts";

@@ -1,5 +1,5 @@
 /** Declares and runs the subcommands of `quorate` that work on files or on a single member. */
-import { QuorateError } from "../../../src/base/errors.ts";
+import { usageError } from "../../../src/base/errors.ts";
 import { notTextMessage } from "../../../src/base/words.ts";
 import {
   type Command,
@@ -78,9 +78,4 @@ export async function runOffline(
   for (const text of flagWarnings({ words, flags: table }, given)) io.stderr.write(`${text}\n`);
   await declared.run(values, io, operands, (name) => given.has(name));
   return 0;
-}
-
-/** Creates the error for wrong arguments, with which the command exits with 2. */
-export function usageError(text: string): QuorateError {
-  return new QuorateError("configuration", text);
 }

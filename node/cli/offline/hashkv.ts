@@ -1,16 +1,17 @@
 /** `quorate hashkv`: the hash of the key history in a snapshot or data directory. Members and etcd compute the same hash. */
 import { Bucket } from "../../../src/backend/buckets.ts";
+import { usageError } from "../../../src/base/errors.ts";
 import { HistoryHasher, type HistoryHash, keptBelow } from "../../../src/mvcc/hash.ts";
 import { FIRST_REVISION } from "../../../src/mvcc/revision.ts";
 import * as flag from "../../../src/process/flag.ts";
+import { openSnapshot } from "../../server/restore/open-snapshot.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import type { EtcdFile } from "../../../src/etcd-files/import.ts";
 import { readKeyIndex } from "../../../src/etcd-files/key-index.ts";
 import { systemScheduler } from "../../base/runtime/scheduler.ts";
-import { command, usageError } from "./command.ts";
+import { command } from "./command.ts";
 import { hashOfMember } from "./member-hash.ts";
-import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result } from "./output.ts";
-import { SnapshotFile } from "../../../src/etcd-files/snapshot-file.ts";
+import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result, monitorOf } from "./output.ts";
 
 export const COMMAND = command({
   usage: "[FILE] [--data-dir DIR]",
@@ -65,9 +66,9 @@ export async function hashOfFile(
   io: CommandIo,
 ): Promise<HistoryHash> {
   if (path === undefined) throw usageError("missing argument: FILE or --data-dir");
-  const file = await SnapshotFile.open(path);
+  const file = await openSnapshot(path);
   try {
-    await file.checkDigest(io, "ifPresent");
+    await file.checkDigest(monitorOf(io), "ifPresent");
     return await file.use(
       async (database) => await hashOfDatabase(database, revision, compactedAt, io),
     );

@@ -28,6 +28,7 @@ import { loadConfig } from "../../base/config/config.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { KeyReplay } from "./key-replay.ts";
 import { LogSource } from "../../server/restore/log-source.ts";
+import { monitorOf } from "./output.ts";
 
 type Flags = FlagValues<typeof STORE & typeof PLACE & typeof CLUSTER_ID> & {
   readonly since: number;
@@ -146,7 +147,7 @@ export class RestoringArchive implements KeyArchive, Disposable {
         target,
         skipHashCheck: false,
         config: loadConfig([], {}),
-        io: this.#io,
+        monitor: monitorOf(this.#io),
         observer,
       });
       await source.fill(join(folder, "store")).finally(() => source.close());

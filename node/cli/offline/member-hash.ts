@@ -1,8 +1,8 @@
 /** The history hash of a stopped member, after applying all entries that it knows to be committed. */
+import { usageError } from "../../../src/base/errors.ts";
 import type { HistoryHash } from "../../../src/mvcc/hash.ts";
 import { replayLog } from "../../replica/storage/replay-log.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import { usageError } from "./command.ts";
 import { withStoppedMember } from "./stopped-member.ts";
 
 export interface MemberHashOptions {

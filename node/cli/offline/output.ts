@@ -2,7 +2,7 @@
  * The output of the commands that work on files, such as `quorate snapshot status`: results on standard output in one of three
  * formats, and progress on standard error.
  */
-import { ByteProgress, PROGRESS_LEAD } from "../../../src/base/progress.ts";
+import { ByteProgress, PROGRESS_LEAD, type ProgressMonitor } from "../../../src/base/progress.ts";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { CLEAR_LINE, type CommandIo } from "../base/command-io.ts";
@@ -89,3 +89,7 @@ export class Progress implements Disposable {
 }
 
 const SHOWN_EVERY_MS = 200;
+
+export function monitorOf(io: CommandIo): ProgressMonitor {
+  return { signal: io.signal, begin: (label, totalBytes) => new Progress(io, label, totalBytes) };
+}

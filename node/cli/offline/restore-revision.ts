@@ -1,28 +1,17 @@
 /** Decides how far `snapshot restore` raises the revision, and says when that may not be enough. */
 import { BUMP_REVISION, minRevisionAt } from "../../../src/api/bump-revision.ts";
+import { usageError } from "../../../src/base/errors.ts";
 import { REVISION_LIMIT } from "../../../src/base/revision-limit.ts";
 import { parseTime, timeText } from "../../../src/base/time-text.ts";
 import type { FlagValues } from "../../../src/process/flag.ts";
 import { actsAsEtcdTool } from "../../base/runtime/program.ts";
-import { usageError } from "./command.ts";
+import type { Raise, RequestedRaise } from "../../server/restore/raise.ts";
 import type { RESTORE_FLAGS } from "./restore-flags.ts";
 
 /** How old the time in --min-revision may be without a warning. The user needs a moment to type the command. */
 const FRESH_MS = 60_000;
 /** An older time is probably left from an earlier restore. */
 const AGE_MS_MAX = 3_600_000;
-
-/** The new revision is the higher of the two results. All older revisions are compacted. */
-export interface Raise {
-  /** Added to the old revision. */
-  readonly bump: number;
-  readonly minRevision: number | null;
-}
-
-export interface RequestedRaise extends Raise {
-  /** Set if the minimum comes from a time, and the bump is only the default. */
-  readonly followsTime?: true;
-}
 
 /** Returns null if the revision stays as it is. */
 export function raiseOf(
@@ -75,20 +64,6 @@ function timeOf(text: string, memberCount: number, unixMs: number): number {
   throw usageError(
     `--min-revision=${text} is more than an hour old, so clients may have seen higher revisions: restore all members with --min-revision=${timeText(unixMs)}. If other members have just been restored with the old time, pass --min-revision=${minRevisionAt(givenMs)}`,
   );
-}
-
-/**
- * Returns the raise for data at `revision`. If the time alone raises the revision, the default bump must not take it beyond the
- * time, because the next restore would then end lower.
- *
- * `bumpAt` always adds the whole bump instead. A recovery or a promotion continues a cluster whose last raise may have come from
- * a clock that is ahead of this one, and whose lost members may have used revisions beyond this clock's time.
- */
-export function raiseFor(requested: RequestedRaise | null, revision: number): Raise | null {
-  if (requested?.followsTime !== true) return requested;
-  const { bump, minRevision } = requested;
-  const distance = (minRevision ?? 0) - revision;
-  return { bump: distance > 0 ? Math.min(bump, distance) : bump, minRevision };
 }
 
 /**

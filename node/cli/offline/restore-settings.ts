@@ -1,11 +1,11 @@
 /** Reads the settings of the member that `snapshot restore` creates, from the flags and from where a member reads them. */
+import { usageError } from "../../../src/base/errors.ts";
 import type { FlagValues } from "../../../src/process/flag.ts";
 import { type Config, loadConfig, readConfigFile } from "../../base/config/config.ts";
 import { readSettings } from "../../base/config/sources.ts";
 import { flagOfVariable } from "../../base/config/unread-security.ts";
 import { actsAsEtcdTool } from "../../base/runtime/program.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import { usageError } from "./command.ts";
 import { MEMBER_FLAGS, type RESTORE_FLAGS } from "./restore-flags.ts";
 
 export type MemberFlag = keyof typeof MEMBER_FLAGS;

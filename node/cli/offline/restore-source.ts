@@ -9,17 +9,18 @@
 import { statSync } from "node:fs";
 import { FollowSource } from "../../../src/api/gen/command.ts";
 import type { RestoreTarget } from "../../../src/archive/restore-point.ts";
+import { usageError } from "../../../src/base/errors.ts";
 import { parseTime } from "../../../src/base/time-text.ts";
 import type * as flag from "../../../src/process/flag.ts";
 import type { Config } from "../../base/config/config.ts";
 import { refusePlaceholder } from "../../replica/storage/placeholder.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import { usageError } from "./command.ts";
 import type { MemberSource } from "../../server/restore/build-member.ts";
 import { DirectorySource } from "../../server/restore/directory-source.ts";
 import { FileSource } from "../../server/restore/file-source.ts";
 import { LogSource } from "../../server/restore/log-source.ts";
 import { isStore, StoreSource } from "../../server/restore/store-source.ts";
+import { monitorOf } from "./output.ts";
 import type { SOURCE_FLAGS } from "./restore-flags.ts";
 
 /** The flags that select the source. Only `snapshot restore` has the optional one. */
@@ -51,10 +52,11 @@ export async function openRestoreSource(
   if (follow !== null && folder !== null)
     throw usageError("--follow requires the snapshot to be restored unchanged: remove --log");
   if (isDirectory && isStore(path)) return new StoreSource(path, config);
-  if (isDirectory) return await DirectorySource.open(path, io, config);
+  if (isDirectory) return await DirectorySource.open(path, io.signal, config);
   const skipHashCheck = flags["skip-hash-check"];
-  if (folder === null) return await FileSource.open(path, { io, skipHashCheck, follow });
-  return await LogSource.open(path, { folder, target, skipHashCheck, config, io });
+  const monitor = monitorOf(io);
+  if (folder === null) return await FileSource.open(path, { monitor, skipHashCheck, follow });
+  return await LogSource.open(path, { folder, target, skipHashCheck, config, monitor });
 }
 
 /** Returns the `FollowSource` that `--follow` names, or null without that flag. */

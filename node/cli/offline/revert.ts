@@ -1,12 +1,13 @@
 /** Implements `quorate revert --data-dir DIR`, which converts the data directory of a stopped member for etcd. */
 import { join } from "node:path";
+import { usageError } from "../../../src/base/errors.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { revert } from "../../server/boot/revert.ts";
 import { loadConfig } from "../../base/config/config.ts";
 import { asOwner } from "../../replica/storage/as-owner.ts";
 import { DataDir } from "../../replica/storage/data-dir.ts";
 import { explainFullDisk } from "../../replica/storage/disk-error.ts";
-import { command, usageError } from "./command.ts";
+import { command } from "./command.ts";
 
 export const COMMAND = command({
   usage: "--data-dir DIR",

@@ -1,15 +1,14 @@
 /** `quorate snapshot restore FILE`: creates the data directory of one member of a new cluster from a snapshot. */
-import { createHash } from "node:crypto";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
 import type { FlagValues } from "../../../src/process/flag.ts";
-import { type Bootstrap, bootstrapNew, checkAdvertised } from "../../server/boot/bootstrap.ts";
+import { checkAdvertised } from "../../server/boot/bootstrap.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { command } from "./command.ts";
 import { FORMAT_FLAGS, formatOf, printResult, type Result } from "./output.ts";
 import { restoreReport } from "./restore-report.ts";
 import { buildMember } from "../../server/restore/build-member.ts";
 import { RESTORE_FLAGS } from "./restore-flags.ts";
-import { type Raise, raiseFor, raiseOf, raiseWarning } from "./restore-revision.ts";
+import { raiseOf, raiseWarning } from "./restore-revision.ts";
 import { readRestoreSettings } from "./restore-settings.ts";
 import { openRestoreSource } from "./restore-source.ts";
 
@@ -41,11 +40,7 @@ export async function restore(
   await checkAdvertised(config, null);
   const source = await openRestoreSource(path, flags, config, io);
   try {
-    const { revision, identity } = await buildMember(source, config, (old) => {
-      const raise = raiseFor(requested, old.revision);
-      const idSeed = idSeedOf(source.digest, raise, incarnation);
-      return { raise, bootstrap: withIncarnation(bootstrapNew(config, idSeed), incarnation) };
-    });
+    const { revision, identity } = await buildMember(source, config, { requested, incarnation });
     const { clusterId, memberId } = identity;
     const [cluster, member] = [clusterId.toString(16), memberId.toString(16)];
     const warning = raiseWarning(requested, revision, beganMs);
@@ -59,23 +54,4 @@ export async function restore(
   } finally {
     await source.close();
   }
-}
-
-/** Records --incarnation in the member's identity. */
-function withIncarnation(bootstrap: Bootstrap, fenceIncarnation: number): Bootstrap {
-  return { ...bootstrap, identity: { ...bootstrap.identity, fenceIncarnation } };
-}
-
-/**
- * Returns the seed from which the IDs of the cluster and its members are derived. All members that are restored from one file,
- * with the same raise and incarnation, get the same seed. Other restores and the original cluster have other seeds, so their
- * members never connect to each other.
- */
-function idSeedOf(digest: Buffer, raise: Raise | null, incarnation: number): bigint {
-  const { bump = 0, minRevision = null } = raise ?? {};
-  const hash = createHash("sha256").update(digest).update(String(bump));
-  if (minRevision !== null) hash.update(`>${minRevision}`);
-  if (incarnation > 1) hash.update(`#${incarnation}`); // differs from an earlier restore of the same file
-  // Setting this bit rules out 1, the seed of a cluster that was not restored.
-  return hash.digest().readBigUInt64BE() | 2n;
 }

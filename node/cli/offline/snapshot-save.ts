@@ -2,7 +2,7 @@
 import { dirname } from "node:path";
 import { LogKeeper } from "../../../src/backup/transfer/log-keeper.ts";
 import { TransferError } from "../../../src/backup/transfer/result.ts";
-import { codeOf, QuorateError } from "../../../src/base/errors.ts";
+import { codeOf, QuorateError, usageError } from "../../../src/base/errors.ts";
 import { readUserPem } from "../../../src/base/user-file.ts";
 import { Client, ClientError, type ClientOptions } from "../../../src/client/client.ts";
 import { namesTls, routeTo } from "../../../src/client/route.ts";
@@ -14,7 +14,7 @@ import type { CommandIo } from "../base/command-io.ts";
 import { type SavedSnapshot, saveSnapshot } from "../base/save-snapshot.ts";
 import { sizeText } from "../base/size-text.ts";
 import { variableOf } from "../base/variables.ts";
-import { command, usageError } from "./command.ts";
+import { command } from "./command.ts";
 import { FORMAT_FLAGS, formatOf, printResult, Progress } from "./output.ts";
 
 const DEFAULT_ENDPOINT = "127.0.0.1:2379";

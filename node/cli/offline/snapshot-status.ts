@@ -1,11 +1,12 @@
 /** `quorate snapshot status FILE`: checks a snapshot and prints a summary. */
 import { crc32c } from "../../../src/base/checksum.ts";
+import type { SnapshotFile } from "../../../src/etcd-files/snapshot-file.ts";
+import { openSnapshot } from "../../server/restore/open-snapshot.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { readKeyIndex } from "../../../src/etcd-files/key-index.ts";
 import { command } from "./command.ts";
 import { sizeText } from "../base/size-text.ts";
-import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result } from "./output.ts";
-import { SnapshotFile } from "../../../src/etcd-files/snapshot-file.ts";
+import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result, monitorOf } from "./output.ts";
 
 export const COMMAND = command({
   usage: "FILE",
@@ -18,10 +19,10 @@ export const COMMAND = command({
 });
 
 export async function statusOf(path: string, io: CommandIo): Promise<Result> {
-  const file = await SnapshotFile.open(path);
+  const file = await openSnapshot(path);
   try {
     // A database that was copied from a data directory has no checksum at its end.
-    await file.checkDigest(io, "ifPresent");
+    await file.checkDigest(monitorOf(io), "ifPresent");
     const { hash, keys, revision, version } = await examine(file, io);
     const totalSize = file.database.bytes;
     return {

@@ -9,11 +9,11 @@ import * as flag from "../../../src/process/flag.ts";
 import { assert } from "../../../src/base/assert.ts";
 import type { EtcdFile } from "../../../src/etcd-files/import.ts";
 import { readKeyIndex } from "../../../src/etcd-files/key-index.ts";
+import { openSnapshot } from "../../server/restore/open-snapshot.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { USAGE_FLAGS, usageOptions, usageText } from "../base/usage-text.ts";
 import { command } from "./command.ts";
-import { Progress } from "./output.ts";
-import { SnapshotFile } from "../../../src/etcd-files/snapshot-file.ts";
+import { Progress, monitorOf } from "./output.ts";
 
 export const COMMAND = command({
   usage: "FILE [PREFIX]",
@@ -29,9 +29,9 @@ export const COMMAND = command({
   },
   async run(flags, io, [path, prefix]) {
     const options = usageOptions(flags, prefix);
-    const file = await SnapshotFile.open(path);
+    const file = await openSnapshot(path);
     try {
-      await file.checkDigest(io, "ifPresent");
+      await file.checkDigest(monitorOf(io), "ifPresent");
       const report = await file.use(async (database) => measureUsage(database, options, io));
       const isJson = flags["write-out"] === "json";
       io.stdout.write(

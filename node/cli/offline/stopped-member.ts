@@ -1,9 +1,9 @@
 /** Opens the data directory of a stopped member for a command. */
+import { usageError } from "../../../src/base/errors.ts";
 import { openMember } from "../../server/boot/open-member.ts";
 import { loadConfig } from "../../base/config/config.ts";
 import { asOwner } from "../../replica/storage/as-owner.ts";
 import { DataDir } from "../../replica/storage/data-dir.ts";
-import { usageError } from "./command.ts";
 import { quietOptions } from "../../server/boot/quiet-options.ts";
 
 /** Opens the directory like a starting member does. Fails while the member runs. */

@@ -1,13 +1,14 @@
 /** `quorate wal verify --data-dir DIR`: checks the write-ahead log of a stopped member without changing it. */
 import { existsSync } from "node:fs";
 import { readClosedState } from "../../../src/backend/level/closed-store.ts";
+import { usageError } from "../../../src/base/errors.ts";
 import type { Recovered } from "../../../src/wal/recover.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { asOwner } from "../../replica/storage/as-owner.ts";
 import { DataDir } from "../../replica/storage/data-dir.ts";
 import { takeLock } from "../../server/boot/open-member.ts";
 import { ReadOnlyDevice, recoverReadOnly } from "../../replica/storage/read-only-log.ts";
-import { command, usageError } from "./command.ts";
+import { command } from "./command.ts";
 import { sizeText } from "../base/size-text.ts";
 import { FORMAT_FLAGS, formatOf, printResult } from "./output.ts";
 

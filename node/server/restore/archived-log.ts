@@ -22,12 +22,10 @@ import {
   pathFromSnapshot,
   TAIL_NAME,
 } from "../../../src/archive/segment-names.ts";
-import { QuorateError } from "../../../src/base/errors.ts";
+import { QuorateError, usageError } from "../../../src/base/errors.ts";
+import type { ProgressMonitor } from "../../../src/base/progress.ts";
 import { timeText } from "../../../src/base/time-text.ts";
 import type { EtcdFacts } from "../../../src/etcd-files/import.ts";
-import type { CommandIo } from "../../cli/base/command-io.ts";
-import { usageError } from "../../cli/offline/command.ts";
-import { Progress } from "../../cli/offline/output.ts";
 
 interface SegmentFile extends IndexRange {
   readonly path: string;
@@ -41,7 +39,7 @@ export class ArchivedLog {
   readonly #files: readonly SegmentFile[];
   readonly #tail: Continuation | null;
   readonly #base: Base;
-  readonly #io: CommandIo;
+  readonly #monitor: ProgressMonitor;
   /** The segments that `openSegments` has opened, by path. */
   readonly #handles = new Map<string, FileHandle>();
   /** The last entry to apply. If the target is a revision, the restore may end earlier, at the entry that reaches it. */
@@ -59,7 +57,7 @@ export class ArchivedLog {
     folder: string,
     base: Base,
     target: RestoreTarget,
-    io: CommandIo,
+    monitor: ProgressMonitor,
   ): Promise<ArchivedLog> {
     if (base.index === 0)
       throw usageError(
@@ -69,7 +67,7 @@ export class ArchivedLog {
     const files = allFiles.length === 0 ? [] : filesAfter(allFiles, base, folder);
     const chain = new SegmentChain(base.index, base.term);
     const point = new RestorePoint(target, base.index, base.revision);
-    using progress = new Progress(io, "checking the log", bytesOf(files));
+    using progress = monitor.begin("checking the log", bytesOf(files));
     const neededFiles: SegmentFile[] = [];
     for (const file of files) {
       // Stop once no later segment can change whether the target is restorable.
@@ -93,7 +91,7 @@ export class ArchivedLog {
     const shortfall = point.shortfall(afterGap === null ? "end" : "gap");
     if (shortfall !== null)
       throw usageError(await explain(shortfall, target, point, lastRead, afterGap));
-    return new ArchivedLog({ files: neededFiles, tail }, base, target, point, io);
+    return new ArchivedLog({ files: neededFiles, tail }, base, target, point, monitor);
   }
 
   private constructor(
@@ -101,13 +99,13 @@ export class ArchivedLog {
     base: Base,
     target: RestoreTarget,
     { lastIndex, markBefore, markAfter }: RestorePoint,
-    io: CommandIo,
+    monitor: ProgressMonitor,
   ) {
     this.#files = files;
     this.#tail = tail;
     this.#base = base;
     this.isWrittenLater = (markAfter?.revision ?? 0) > (markBefore?.revision ?? 0);
-    this.#io = io;
+    this.#monitor = monitor;
     this.lastIndex = lastIndex;
     const end = target.kind === "revision" ? `revision ${target.revision}` : `entry ${lastIndex}`;
     this.digest = createHash("sha256").update(end).digest();
@@ -128,7 +126,7 @@ export class ArchivedLog {
    */
   async *parts(): AsyncGenerator<Continuation, void, undefined> {
     const chain = new SegmentChain(this.#base.index, this.#base.term);
-    using progress = new Progress(this.#io, "applying the log", bytesOf(this.#files));
+    using progress = this.#monitor.begin("applying the log", bytesOf(this.#files));
     for (const file of this.#files) {
       yield chain.add(await readSegment(file.path, this.#handles.get(file.path)));
       progress.add(file.bytes);

@@ -18,7 +18,6 @@ import { refuseOutvotedStore } from "../../replica/storage/discard-store.ts";
 import { ReadOnlyLog } from "../../replica/storage/read-only-log.ts";
 import { replayWholeLog } from "../../replica/storage/replay-log.ts";
 import { refuseUnfinishedRestore } from "../../replica/storage/unfinished-restore.ts";
-import type { CommandIo } from "../../cli/base/command-io.ts";
 import type { MemberSource } from "./build-member.ts";
 import type { OldCluster } from "./new-cluster.ts";
 import { quietOptions } from "../boot/quiet-options.ts";
@@ -29,7 +28,7 @@ export class DirectorySource implements MemberSource {
   readonly #dataDir: DataDir;
   readonly #identity: Identity;
   readonly #log: ReadOnlyLog;
-  readonly #io: CommandIo;
+  readonly #signal: AbortSignal;
   readonly #config: Config;
   readonly #unlock: () => Promise<void>;
 
@@ -37,7 +36,7 @@ export class DirectorySource implements MemberSource {
    * Locks and opens the directory in `path`. `config` is the configuration of the new member. Rejects with "configuration" if a
    * process uses the directory, or if it holds no member.
    */
-  static async open(path: string, io: CommandIo, config: Config): Promise<DirectorySource> {
+  static async open(path: string, signal: AbortSignal, config: Config): Promise<DirectorySource> {
     // The copy from before a forced cluster is a `member` directory with another name.
     const dataDir = basename(path).startsWith("member.before-")
       ? new DataDir(dirname(path), null, basename(path))
@@ -49,7 +48,7 @@ export class DirectorySource implements MemberSource {
     requireSingleMember(config);
     const lock = await asOwner(dataDir, () => takeLock(dataDir));
     try {
-      return new DirectorySource(dataDir, io, config, () => lock.close());
+      return new DirectorySource(dataDir, signal, config, () => lock.close());
     } catch (error) {
       await lock.close();
       throw error;
@@ -58,14 +57,14 @@ export class DirectorySource implements MemberSource {
 
   private constructor(
     dataDir: DataDir,
-    io: CommandIo,
+    signal: AbortSignal,
     config: Config,
     unlock: () => Promise<void>,
   ) {
     this.#dataDir = dataDir;
     this.#identity = dataDir.readIdentity();
     this.#log = new ReadOnlyLog(dataDir.wal, this.#identity);
-    this.#io = io;
+    this.#signal = signal;
     this.#config = config;
     this.#unlock = unlock;
     const { clusterId, memberId } = this.#identity;
@@ -99,7 +98,7 @@ export class DirectorySource implements MemberSource {
           `${this.#dataDir.root} belongs to a member that joined its cluster, but never received the data: use another member's`,
         );
       }
-      await replayWholeLog(machine, this.#log, this.#io.signal);
+      await replayWholeLog(machine, this.#log, this.#signal);
       const term = Math.max(this.#log.highestTerm, machine.appliedTerm);
       return { revision: machine.store.revision, term, keeps: "nothing" };
     } finally {

@@ -1,5 +1,7 @@
 /** Checks a snapshot file and copies its records into a new store, for `quorate snapshot restore` and `snapshot extract`. */
 import { openStore } from "../../../src/backend/open-store.ts";
+import type { ProgressMonitor } from "../../../src/base/progress.ts";
+import type { SnapshotFile } from "../../../src/etcd-files/snapshot-file.ts";
 import { BOOTSTRAP_INDEX, BOOTSTRAP_TERM } from "../boot/open-member.ts";
 import { recordsForFollowing } from "../../../src/etcd-files/following.ts";
 import type {
@@ -8,12 +10,10 @@ import type {
   EtcdReading,
   ImportedRecord,
 } from "../../../src/etcd-files/import.ts";
-import type { CommandIo } from "../../cli/base/command-io.ts";
 import type { MemberSource } from "./build-member.ts";
 import type { OldCluster } from "./new-cluster.ts";
-import { Progress } from "../../cli/offline/output.ts";
-import { SnapshotFile } from "../../../src/etcd-files/snapshot-file.ts";
 import { StoreWriter } from "../../replica/storage/store-writer.ts";
+import { openSnapshot } from "./open-snapshot.ts";
 
 /** A snapshot that was read to its end. */
 export interface CheckedFile {
@@ -24,7 +24,7 @@ export interface CheckedFile {
 }
 
 export interface FileSourceOptions {
-  readonly io: CommandIo;
+  readonly monitor: ProgressMonitor;
   readonly skipHashCheck: boolean;
   /** If the new cluster is to follow the one that the snapshot comes from, the kind of that cluster (a FollowSource). */
   readonly follow: number | null;
@@ -33,13 +33,13 @@ export interface FileSourceOptions {
 /** Opens a snapshot and reads all of it, so that damage is reported before anything is written. The caller closes the file. */
 export async function openChecked(
   path: string,
-  io: CommandIo,
+  monitor: ProgressMonitor,
   skipHashCheck: boolean,
 ): Promise<CheckedFile> {
-  const file = await SnapshotFile.open(path);
+  const file = await openSnapshot(path);
   try {
-    const digest = await file.checkDigest(io, skipHashCheck ? "ignored" : "required");
-    return { file, digest, facts: await verify(file, io) };
+    const digest = await file.checkDigest(monitor, skipHashCheck ? "ignored" : "required");
+    return { file, digest, facts: await verify(file, monitor) };
   } catch (error) {
     await file.close();
     throw error;
@@ -54,10 +54,12 @@ export class FileSource implements MemberSource {
   #needsCheck: boolean;
 
   static async open(path: string, options: FileSourceOptions): Promise<FileSource> {
-    const file = await SnapshotFile.open(path);
+    const file = await openSnapshot(path);
     try {
-      const { io, skipHashCheck } = options;
-      const digest = await (skipHashCheck ? file.checkDigest(io, "ignored") : file.storedDigest());
+      const { monitor, skipHashCheck } = options;
+      const digest = await (skipHashCheck
+        ? file.checkDigest(monitor, "ignored")
+        : file.storedDigest());
       return new FileSource(file, digest, options);
     } catch (error) {
       await file.close();
@@ -74,22 +76,22 @@ export class FileSource implements MemberSource {
 
   /** Compares the checksum now, because the thread for that loads its script when it starts. */
   async prepareForOtherUser(): Promise<void> {
-    if (this.#needsCheck) await this.#file.checkDigest(this.#options.io, "required");
+    if (this.#needsCheck) await this.#file.checkDigest(this.#options.monitor, "required");
     this.#needsCheck = false;
   }
 
   async fill(path: string): Promise<OldCluster> {
-    const { follow, io } = this.#options;
+    const { follow, monitor } = this.#options;
     // The store ends just before a new cluster's first entry, so that the log begins as it does without a restore.
     const [index, term] = [BOOTSTRAP_INDEX - 1, BOOTSTRAP_TERM - 1];
     await using store = await openNewStore(path);
     const copy = (database: EtcdFile): Promise<EtcdFacts> =>
-      copyRecords(database, store, io, (reading) =>
+      copyRecords(database, store, monitor, (reading) =>
         follow === null ? reading.records() : recordsForFollowing(reading, follow),
       );
     const file = this.#file;
     const { revision } = await (this.#needsCheck
-      ? file.useChecking(copy, io.signal)
+      ? file.useChecking(copy, monitor.signal)
       : file.use(copy));
     await store.finish(index, term);
     return { revision, term, keeps: follow === null ? "memberAlarms" : "following" };
@@ -108,11 +110,11 @@ export async function openNewStore(path: string): Promise<StoreWriter> {
 export async function copyRecords(
   database: EtcdFile,
   store: StoreWriter,
-  io: CommandIo,
+  monitor: ProgressMonitor,
   prepare: (reading: EtcdReading) => AsyncIterable<readonly ImportedRecord[]> = (reading) =>
     reading.records(),
 ): Promise<EtcdFacts> {
-  using progress = new Progress(io, "writing", database.bytes);
+  using progress = monitor.begin("writing", database.bytes);
   const reading = await database.read(null, /* lendsRecords */ true);
   let doneBytes = 0;
   for await (const records of prepare(reading)) {
@@ -124,9 +126,9 @@ export async function copyRecords(
   return reading.facts();
 }
 
-async function verify(file: SnapshotFile, io: CommandIo): Promise<EtcdFacts> {
+async function verify(file: SnapshotFile, monitor: ProgressMonitor): Promise<EtcdFacts> {
   return await file.use(async (database) => {
-    using progress = new Progress(io, "checking", database.bytes);
+    using progress = monitor.begin("checking", database.bytes);
     const reading = await database.read(null, /* lendsRecords */ true);
     for await (const records of reading.records()) {
       progress.add(records.reduce((sum, { payload }) => sum + payload.length, 0));

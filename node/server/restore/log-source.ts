@@ -1,6 +1,6 @@
 /**
  * Uses a snapshot file (the base) and the archived log after it as the data of a new member. A restore from an archive does that,
- * and so does the search for a key's past changes (key-archive.ts).
+ * and so does the search for a key's past changes (node/cli/offline/key-archive.ts).
  *
  * The log is applied up to a target: a time, a revision, or its end. The log comes in parts, which have entries and marks.
  */
@@ -11,7 +11,8 @@ import type { RestoreTarget } from "../../../src/archive/restore-point.ts";
 import type { Mark } from "../../../src/archive/segment.ts";
 import { Bucket } from "../../../src/backend/buckets.ts";
 import { toRecordKey } from "../../../src/backend/record.ts";
-import { QuorateError } from "../../../src/base/errors.ts";
+import { QuorateError, usageError } from "../../../src/base/errors.ts";
+import type { ProgressMonitor } from "../../../src/base/progress.ts";
 import { timeText } from "../../../src/base/time-text.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
 import { NO_MEMBER } from "../../../src/raft/types.ts";
@@ -20,8 +21,6 @@ import { openStateMachine } from "../boot/open-member.ts";
 import type { Config } from "../../base/config/config.ts";
 import { ClusterKey } from "../../../src/etcd-files/layout.ts";
 import { applyEntry } from "../../replica/storage/replay-log.ts";
-import type { CommandIo } from "../../cli/base/command-io.ts";
-import { usageError } from "../../cli/offline/command.ts";
 import { ArchivedLog } from "./archived-log.ts";
 import type { MemberSource } from "./build-member.ts";
 import type { OldCluster } from "./new-cluster.ts";
@@ -35,7 +34,7 @@ export interface LogSourceOptions {
   readonly skipHashCheck: boolean;
   /** The configuration of the new member. */
   readonly config: Config;
-  readonly io: CommandIo;
+  readonly monitor: ProgressMonitor;
   readonly observer?: ReplayObserver;
 }
 
@@ -61,15 +60,19 @@ export class LogSource implements MemberSource {
 
   /** Reads the snapshot and the log up to the target, so that every problem is reported before anything is written. */
   static async open(path: string, options: LogSourceOptions): Promise<LogSource> {
-    const { folder, target, skipHashCheck, io } = options;
-    const base = await openChecked(path, io, skipHashCheck);
+    const { folder, target, skipHashCheck, monitor } = options;
+    const base = await openChecked(path, monitor, skipHashCheck);
     try {
       const { revision } = base.facts;
       if (target.kind === "revision" && target.revision < revision)
         throw usageError(
           `--to-revision=${target.revision} is before the snapshot, which ends with revision ${revision}: use an earlier one`,
         );
-      return new LogSource(base, await ArchivedLog.open(folder, base.facts, target, io), options);
+      return new LogSource(
+        base,
+        await ArchivedLog.open(folder, base.facts, target, monitor),
+        options,
+      );
     } catch (error) {
       await base.file.close();
       throw error;
@@ -109,7 +112,7 @@ export class LogSource implements MemberSource {
   async #writeBase(path: string): Promise<void> {
     const { file, facts } = this.#base;
     await using store = await openNewStore(path);
-    await file.use((database) => copyRecords(database, store, this.#options.io));
+    await file.use((database) => copyRecords(database, store, this.#options.monitor));
     if (facts.clusterVersion !== "")
       store.add(
         toRecordKey(Bucket.meta, Buffer.from(ClusterKey.version)),
@@ -163,14 +166,14 @@ export class LogSource implements MemberSource {
    * is either the entry `#log.lastIndex` or the target revision.
    */
   async #applyPart(machine: StateMachine, { entries, marks }: Continuation): Promise<boolean> {
-    const { target, io, observer } = this.#options;
+    const { target, monitor, observer } = this.#options;
     observer?.onMarks(marks);
     const revisionByIndex = new Map(marks.map(({ index, revision }) => [index, revision]));
     checkRevision(machine, revisionByIndex);
     for (const entry of entries) {
       if (entry.index > this.#log.lastIndex) return false;
       if (target.kind === "revision" && machine.store.revision >= target.revision) return false;
-      io.signal.throwIfAborted();
+      monitor.signal.throwIfAborted();
       await applyEntry(machine, entry);
       observer?.onApplied(machine.store, entry);
       this.#frozenIndex = machine.alarms.isFrozen ? (this.#frozenIndex ?? entry.index) : null;

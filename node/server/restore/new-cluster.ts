@@ -1,7 +1,7 @@
 /** The last step of every restore, which decides what the new cluster forgets of the old one. Sources only supply the data. */
 import type { Member } from "../../../src/state-machine/members.ts";
 import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
-import type { Raise } from "../../cli/offline/restore-revision.ts";
+import type { Raise } from "./raise.ts";
 
 /** What a source knows about its data beyond what the store says. */
 export interface OldCluster {

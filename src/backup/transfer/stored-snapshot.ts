@@ -5,9 +5,17 @@ import type { TransferIo } from "../program.ts";
 import type { ObjectStore } from "../store.ts";
 import { readManifest } from "./backup.ts";
 import { downloadSnapshot } from "./download.ts";
-import type { SnapshotInfo } from "../../../operator/transfer/restore.ts";
 import { misconfigured } from "./result.ts";
-import { retryIfDamaged } from "./verify.ts";
+import { retryIfDamaged, type ExpectedHashes } from "./verify.ts";
+
+/** What the manifest and the flags say about a stored snapshot. */
+export interface SnapshotInfo {
+  readonly expected: ExpectedHashes;
+  /** Size of the uncompressed snapshot; null if unknown. */
+  readonly sizeBytes: number | null;
+  /** The cluster that was backed up. Null if the file has no manifest, and absent for a running cluster. */
+  readonly clusterId?: string | null;
+}
 
 /** Returns the expected hashes and size of a snapshot, from `sha256` and from the snapshot's manifest, if it has one. */
 export async function snapshotInfoOf(

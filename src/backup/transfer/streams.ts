@@ -5,6 +5,7 @@
 import { type Hash, createHash } from "node:crypto";
 import { Readable, pipeline } from "node:stream";
 import { createGunzip, createGzip } from "node:zlib";
+import { DIGEST_BYTES, endsWithDigest } from "../../etcd-files/snapshot-digest.ts";
 import { TransferError } from "./result.ts";
 
 type Bytes = AsyncIterable<Uint8Array>;
@@ -15,9 +16,6 @@ type Bytes = AsyncIterable<Uint8Array>;
  */
 const GZIP_LEVEL = 3;
 const CHUNK_BYTES = 256 * 1024;
-export const DIGEST_BYTES = 32;
-/** A snapshot is etcd's database file, whose size is a multiple of this, followed by its SHA-256 digest. */
-const SECTOR_BYTES = 512;
 const GZIP_MAGIC: readonly [number, number] = [0x1f, 0x8b];
 
 /** Counts and hashes the bytes that pass through. */
@@ -62,7 +60,7 @@ export async function* checkedSnapshot(
     tail = Buffer.from(unhashed.subarray(tailOffset));
     yield chunk;
   }
-  if (bytes % SECTOR_BYTES !== DIGEST_BYTES || !hash.digest().equals(tail))
+  if (!endsWithDigest(bytes) || !hash.digest().equals(tail))
     throw new TransferError(
       "SnapshotDamaged",
       `${what} is damaged or truncated: its checksum does not match`,

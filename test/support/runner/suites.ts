@@ -85,7 +85,7 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
     adds: ["conformance/operator/oldest-kubernetes.test.ts"],
   },
   {
-    paths: ["operator", "src/backup", "src/base", "src/process"],
+    paths: ["operator", "node/cli/archive", "src/backup", "src/base", "src/process"],
     adds: ["packaging/restore-job.test.ts"],
   },
   {
@@ -100,7 +100,10 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
       "package-lock.json",
       "node/bin",
       "node/tooling/build",
+      "node/tooling/commands.ts",
+      "node/tooling/programs.ts",
       "node/tooling/scripts.js",
+      "node/tsconfig.json",
     ],
     adds: ["fresh-clone", "launcher", "package", "restore-job", "tarball"].map(
       (name) => `packaging/${name}.test.ts`,

@@ -16,9 +16,10 @@ const EXEMPT: Readonly<Record<string, string>> = {
 
 it("no file but the cleanup deletes from an archive", () => {
   // Unlike the `delete` of a set or a map, that of a store takes a signal as its second argument.
-  const deleting = readTree(["src/backup"], /\.ts$/).filter(({ text }) =>
-    /\.delete\([^()]*,/.test(withoutComments(text)),
-  );
+  const deleting = readTree(
+    ["src/backup", "node/cli/archive", "operator/transfer"],
+    /\.ts$/,
+  ).filter(({ text }) => /\.delete\([^()]*,/.test(withoutComments(text)));
   assert.deepEqual(
     deleting.map(({ path }) => path).toSorted(),
     [CLEANUP, ...Object.keys(EXEMPT)].toSorted(),

@@ -1,5 +1,6 @@
 /** Declares which folders may import which, and checks every import. */
 import assert from "node:assert/strict";
+import { dirname } from "node:path";
 import { describe, it } from "node:test";
 import { type SourceFile, importsOf, readTree, resolveImport } from "../../support/scan.ts";
 
@@ -25,6 +26,9 @@ const BACKUP_LIBRARIES = [
   "src/client/",
   "node:*",
 ];
+
+/** Their commands are parts of the programs, but follow the same rule, because they run in the operator's Jobs. */
+const BACKUP_COMMANDS = [...BACKUP_LIBRARIES, "src/backup/"];
 
 /** Only the files that issue certificates load the library that writes DER. */
 const ENCODER = [
@@ -70,6 +74,7 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
     "src/mvcc/",
     "src/lease/",
     "src/state-machine/",
+    "src/process/sha256.ts",
     "node:*",
   ],
   "src/etcd-files/bbolt/": ["src/base/"],
@@ -107,7 +112,10 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/backup/s3.ts": [...BACKUP_LIBRARIES, "@aws-sdk/client-s3"],
   "src/backup/azure.ts": [...BACKUP_LIBRARIES, "@azure/msal-node", "@azure/storage-blob"],
   "src/backup/gcs.ts": [...BACKUP_LIBRARIES, "@google-cloud/storage", "google-auth-library"],
-  "node/cli/archive/serve.ts": [...BACKUP_LIBRARIES, "prom-client"],
+  "src/backup/transfer/streams.ts": [...BACKUP_LIBRARIES, "src/etcd-files/snapshot-digest.ts"],
+  "node/cli/archive/": BACKUP_COMMANDS,
+  "node/cli/archive/serve.ts": [...BACKUP_COMMANDS, "prom-client"],
+  "operator/transfer/": BACKUP_COMMANDS,
   "src/reports/": [...BACKUP_LIBRARIES],
   "src/reports/kubernetes/": [...BACKUP_LIBRARIES, "cborg", "yaml"],
   "src/reports/value-diff.ts": ["diff"],
@@ -156,6 +164,7 @@ const MEMBER: Program = {
     "server/rpc/",
     "server/http/",
     "server/boot/",
+    "server/restore/",
     "server/member/",
     "server/metrics/",
     "server/",
@@ -163,6 +172,7 @@ const MEMBER: Program = {
     "cli/base/",
     "cli/offline/",
     "cli/ctl/",
+    "cli/archive/",
     "cli/",
   ],
   common: ["src/", "node:*"],
@@ -205,10 +215,12 @@ const OPERATOR: Program = {
     "backup/",
     "users/",
     "plugin/",
+    "transfer/",
   ],
   common: ["src/base/", "src/process/", "src/api/", "node:*"],
   only: {
     "src/client/": ["members/", "backup/", "plugin/"],
+    "node/cli/archive/commands.ts": [],
     "src/reports/report.ts": ["members/"],
     "src/x509/": ["cluster/", "users/"],
     "src/archive/": ["backup/"],
@@ -249,8 +261,8 @@ const SUITES = [
 export function violations(files: readonly SourceFile[]): string[] {
   const found: string[] = [];
   for (const { path, text } of files) {
-    const program = PROGRAMS.find(([root]) => path.startsWith(root));
-    const row = program === undefined ? rowOf(path) : null;
+    const row = rowOf(path);
+    const program = row === null ? PROGRAMS.find(([root]) => path.startsWith(root)) : undefined;
     if (program === undefined && row === null) found.push(`${path} is in no folder of the table`);
     for (const specifier of importsOf(text)) {
       const target = resolveImport(path, specifier);
@@ -275,7 +287,7 @@ function longest(names: readonly string[]): string | null {
 }
 
 function mayImportLibrary(row: string, path: string, target: string): boolean {
-  const library = path.split("/").slice(0, 2).join("/");
+  const library = path.startsWith("src/") ? path.split("/").slice(0, 2).join("/") : dirname(path);
   if (target.startsWith(`${library}/`)) return row === WATCH || !target.startsWith(WATCH);
   return (LIBRARIES[row] ?? []).some((entry) => matches(entry, target));
 }
@@ -384,6 +396,12 @@ describe("violations", () => {
       bad("operator/cluster/plan/a.ts", 'import { S } from "@aws-sdk/client-s3";').length,
       1,
     );
+  });
+
+  it("the commands that Jobs run import nothing else of their programs", () => {
+    assert.equal(bad("node/cli/archive/a.ts", 'import { b } from "../base/b.ts";').length, 1);
+    assert.equal(bad("operator/transfer/a.ts", 'import { b } from "../kube/b.ts";').length, 1);
+    assert.equal(bad("operator/main.ts", 'import { b } from "../node/cli/b.ts";').length, 1);
   });
 
   it("comments and files of the same folder are no violation; an unknown folder is", () => {

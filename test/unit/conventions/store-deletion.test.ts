@@ -14,6 +14,7 @@ const OTHERS: Readonly<Record<string, readonly [count: number, what: string]>> =
     3,
     "a lock, drafts, and the remains of an etcd that failed to start",
   ],
+  "node/server/restore/build-member.ts": [1, "the directories that a failed restore has created"],
   "node/replica/storage/data-dir.ts": [
     3,
     "the authors, an earlier damaged log, and the other files of an interrupted first start",

@@ -24,7 +24,7 @@ import { isStep, type Step } from "../changes/compare.ts";
 import { countOf, isAllDone, keysText, startProgressLine, Tally } from "../changes/report.ts";
 import { type Outcome, writeSteps } from "../changes/write.ts";
 import { badArgs, CtlError, Exit } from "../exit.ts";
-import type { UndoContext } from "./command.ts";
+import type { UndoContext } from "./flags.ts";
 import { Leftovers } from "./leftovers.ts";
 import { MarkedObjectFinder } from "./marked.ts";
 import { type Decision, Planner } from "./plan.ts";

@@ -8,9 +8,9 @@ import { readTree } from "../../../support/scan.ts";
 /** Fields that only need to be present, that the API server checks, or that have a single value. */
 const UNREAD: ReadonlySet<string> = new Set(["operatorCA", "evenReplicas", "onQuorumLoss"]);
 
-/** The operator's code except its schemas, without comments and strings. */
+/** The operator's code except its schemas and the program of its Jobs, without comments and strings. */
 const CODE = readTree(["operator"], /\.ts$/)
-  .filter(({ path }) => !path.startsWith("operator/api/"))
+  .filter(({ path }) => !/^operator\/(api|transfer)\//.test(path))
   .map(({ text }) => text.replace(/\/\*[\s\S]*?\*\//g, "").replace(/\/\/.*$/gm, ""))
   .join("\n")
   .replace(/"(?:[^"\\\n]|\\.)*"/g, '""');

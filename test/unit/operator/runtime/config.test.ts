@@ -7,6 +7,7 @@ import {
   readConfig,
   readCredentialFlags,
   repositoryOf,
+  ownTag,
 } from "../../../../operator/runtime/config.ts";
 
 function config(
@@ -116,4 +117,16 @@ describe("the operator's configuration", () => {
   it("has a help text with every flag", () => {
     assert.match(helpText(), /--watch-namespaces .*\n(.*\n)*.*--log-level .*\(default: info\)\n$/);
   });
+});
+
+it("members get the operator's tag if it names a build of its version in their repository", () => {
+  const tagOf = (image: string, ...args: string[]): string =>
+    ownTag(
+      readConfig(args, { env: { OPERATOR_IMAGE: image }, resolvConf: "", namespace: null }),
+      "1.4.2",
+    );
+  assert.equal(tagOf("host:5000/quorate:1.4.2-0a1b2c3d"), "1.4.2-0a1b2c3d");
+  assert.equal(tagOf("host:5000/quorate:1.4.2-0a1b2c3d", "--image-repository=other"), "1.4.2");
+  assert.equal(tagOf("host:5000/quorate:latest"), "1.4.2");
+  assert.equal(tagOf("host:5000/quorate@sha256:abc"), "1.4.2");
 });

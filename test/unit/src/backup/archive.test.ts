@@ -45,7 +45,7 @@ describe("the commands", () => {
   it("are not loaded to list them", async () => {
     const { stdout, stderr } = await runListingModules(QUORATE, ["completion", "next", "ar"]);
     assert.match(stdout, /^archive\t/);
-    assert.doesNotMatch(stderr, /src\/backup/);
+    assert.doesNotMatch(stderr, /src\/backup|cli\/archive/);
   });
 });
 
@@ -132,7 +132,8 @@ describe("an archive", () => {
       for (const main of [QUORATE, OPERATOR]) {
         const { stdout, stderr } = await runListingModules(main, status);
         assert.equal(JSON.parse(stdout).revision, revisions[6]);
-        assert.match(stderr, /src\/backup\/archiver\/commands/);
+        assert.match(stderr, /node\/cli\/archive\/commands/);
+        if (main === OPERATOR) assert.doesNotMatch(stderr, /\/node\/(base|replica|server)\//);
         assert.doesNotMatch(stderr, /@kubernetes|@aws-sdk|@azure|@google-cloud|operator\/kube/);
       }
     });

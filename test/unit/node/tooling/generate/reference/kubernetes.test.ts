@@ -17,7 +17,9 @@ import {
 import { ROOT, readTree } from "../../../../../support/scan.ts";
 
 const CODE = readTree(["operator"], /\.ts$/)
-  .filter(({ path }) => !path.startsWith("operator/api/") || path.endsWith("/conditions.ts"))
+  .filter(
+    ({ path }) => !/^operator\/(api|transfer)\//.test(path) || path.endsWith("/conditions.ts"),
+  )
   .map(({ text }) => text)
   .join("\n");
 

@@ -6,9 +6,8 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import { ownTag, readConfig } from "../../../operator/runtime/config.ts";
-import { QUORATE_VERSION, versionInTag } from "../../../src/base/version.ts";
-import { ROOT } from "../../support/scan.ts";
+import { QUORATE_VERSION, versionInTag } from "../../../../../src/base/version.ts";
+import { ROOT } from "../../../../support/scan.ts";
 
 const FILES = [
   ".gitattributes",
@@ -50,16 +49,4 @@ it("different sources never share a tag, and only the tagged commit gets the bar
   assert.equal(new Set(all.map(({ tag }) => tag)).size, all.length);
   for (const { tag, release } of all)
     assert.deepEqual([versionInTag(tag), release], [QUORATE_VERSION, tag]);
-});
-
-it("members get the operator's tag if it names a build of its version in their repository", () => {
-  const tagOf = (image: string, ...args: string[]): string =>
-    ownTag(
-      readConfig(args, { env: { OPERATOR_IMAGE: image }, resolvConf: "", namespace: null }),
-      "1.4.2",
-    );
-  assert.equal(tagOf("host:5000/quorate:1.4.2-0a1b2c3d"), "1.4.2-0a1b2c3d");
-  assert.equal(tagOf("host:5000/quorate:1.4.2-0a1b2c3d", "--image-repository=other"), "1.4.2");
-  assert.equal(tagOf("host:5000/quorate:latest"), "1.4.2");
-  assert.equal(tagOf("host:5000/quorate@sha256:abc"), "1.4.2");
 });
