@@ -6,7 +6,7 @@ import crypto from "node:crypto";
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
-import { basename, dirname, join, relative, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Script } from "node:vm";
 import { build, type Plugin } from "esbuild";
@@ -152,7 +152,17 @@ export class Program<Exports> {
   }
 }
 
+/** Returns where the sources in `root` have a file of this checkout. Earlier releases have no folders for the layers. */
+function locate(root: string, file: string): string {
+  if (existsSync(join(root, file))) return join(root, file);
+  if (root === ROOT) throw new Error(`${file} does not exist`);
+  return join(root, file.replace(/^node\/(base|replica|server)\//, "node/"));
+}
+
 function replaceParts(root: string, parts: string): Plugin {
+  const byPath = new Map(
+    Object.entries(REPLACED).map(([file, part]) => [locate(root, file), part]),
+  );
   return {
     name: "replace parts",
     setup: (bundler) => {
@@ -160,8 +170,7 @@ function replaceParts(root: string, parts: string): Plugin {
         path: join(parts, "grpc-library.ts"),
       }));
       bundler.onResolve({ filter: /^\./ }, ({ path, importer, resolveDir }) => {
-        const wanted = resolve(resolveDir, path);
-        const part = REPLACED[relative(root, wanted)];
+        const part = byPath.get(resolve(resolveDir, path));
         // A release has only the parts that it needed.
         return part === undefined || dirname(importer) === parts || !existsSync(join(parts, part))
           ? null
@@ -172,7 +181,7 @@ function replaceParts(root: string, parts: string): Plugin {
 }
 
 function changeSources(root: string, changes: readonly SourceChange[]): Plugin {
-  const byPath = Map.groupBy(changes, ({ file }) => join(root, file));
+  const byPath = Map.groupBy(changes, ({ file }) => locate(root, file));
   const names = changes.map(({ file }) => basename(file).replaceAll(".", "\\."));
   return {
     name: "change sources",
