@@ -263,9 +263,10 @@ function fields(schema: unknown, path: string): (readonly [string, string])[] {
 }
 
 function operatorWords(): Names {
-  const code = readTree(["operator", "src/backup", "node/cli/archive"], /\.ts$/).filter(
-    ({ path }) => !path.startsWith("operator/api/"),
-  );
+  const code = readTree(
+    ["operator", "src/backup", "node/cli/archive", "node/tooling"],
+    /\.ts$/,
+  ).filter(({ path }) => !path.startsWith("operator/api/"));
   code.push(...readTree(["src/base"], /^columns\.ts$/));
   code.push(...readTree(["src/api"], /^impairments\.ts$/));
   const words = code.flatMap(({ text }) => [...text.matchAll(WORD)].map(([, word = ""]) => word));
