@@ -17,8 +17,8 @@ export const MUTANTS: readonly Mutant[] = [
   ...CLAIM_MUTANTS,
   {
     claim: "a rollout stops the next pod while another member is unhealthy",
-    theme: "members",
-    first: 57,
+    theme: "rollouts",
+    first: 1,
     edits: [
       [
         "operator/cluster/plan/rollout/rollout.ts",
@@ -285,8 +285,8 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     claim: "an alarm waits for an operation that waits for the alarm",
-    theme: "corruption",
-    first: 80,
+    theme: "rollouts",
+    first: 1,
     edits: [
       ["operator/cluster/plan/plan.ts", "planRepairPreemption(view, operation, next)", "null"],
       [
@@ -295,7 +295,7 @@ export const MUTANTS: readonly Mutant[] = [
         "null",
       ],
     ],
-    rule: /convergence/,
+    rule: /convergence.*alarms: CORRUPT.*operation Roll/,
   },
   {
     claim: "NOSPACE is cleared while a database is full",

@@ -17,6 +17,7 @@ import { issuers } from "./theme-issuers.ts";
 import { machines } from "./theme-machines.ts";
 import { moves } from "./theme-moves.ts";
 import { people } from "./theme-people.ts";
+import { rollouts } from "./theme-rollouts.ts";
 import { hindrances, volumes } from "./theme-space.ts";
 import { standby } from "./theme-standby.ts";
 import { trust } from "./theme-trust.ts";
@@ -130,6 +131,7 @@ export function themeNamed(name: string): Theme {
     standby,
     differences,
     history,
+    rollouts,
   ].find((theme) => theme.name === name);
   if (found === undefined) throw new Error(`there is no theme ${name}`);
   return found;
