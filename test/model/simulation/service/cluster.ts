@@ -14,6 +14,7 @@ import { Administrator } from "./administrator.ts";
 import { Archive } from "./archive.ts";
 import type { ArchiveProgram } from "./archiver.ts";
 import { Authentication } from "./authentication.ts";
+import { Blackout } from "./blackout.ts";
 import { BusyClients } from "./busy-clients.ts";
 import { SimulatedClient } from "./client.ts";
 import { Differences } from "./differences.ts";
@@ -262,6 +263,7 @@ class Cluster implements FaultTarget {
     await this.#playWithVoters("failover", Failovers);
     await this.#playWithVoters("sickness", Sickness);
     await this.#playWithVoters("busyClients", BusyClients);
+    await this.#playWithVoters("blackout", Blackout);
     await this.#hangTransfer();
     const comparing = this.#workload.compareMembers();
     await this.#await("watchers see the newest revision", comparing, DRAIN_MS);
@@ -361,7 +363,7 @@ class Cluster implements FaultTarget {
 
   async #playWithVoters(
     part: Part,
-    Scenario: typeof Failovers | typeof Sickness | typeof BusyClients,
+    Scenario: typeof Failovers | typeof Sickness | typeof BusyClients | typeof Blackout,
   ): Promise<void> {
     if (!this.#settings.has(part)) return;
     const listing = this.#administrator.list();

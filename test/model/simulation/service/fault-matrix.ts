@@ -44,7 +44,7 @@ const ROWS: readonly Row[] = [
   {
     id: "D6",
     fault: "power fails, what was not synced is lost or torn",
-    events: ["power lost", "power of all lost"],
+    events: ["power lost", "power of all lost", "power lost behind stalled disks"],
   },
   { id: "D7", fault: "disks are slow", events: ["disk slow", "disk stalled"] },
   { id: "D8", fault: "a data directory is lost", events: ["data directory lost"] },

@@ -93,7 +93,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     find: "const { append, sendAfterSync } = ready;",
     replace:
       "const { append } = ready; this.#options.events.send(ready.sendAfterSync); const sendAfterSync: Message[] = [];",
-    claim: "a healed cluster serves again",
+    claim: "an acknowledged write is durable",
+    needs: ["blackout"],
   },
   "a member answers once it has applied what it knows to be committed": {
     file: "node/replica/upkeep/restart-gate.ts",

@@ -47,12 +47,13 @@ const SHARES = {
   busyClients: 0.1,
   /** The members compare their data, and that of one becomes wrong. Such a run has no other part. */
   differences: 0.08,
+  blackout: 0.15,
 } as const satisfies Record<string, number>;
 
 export type Part = keyof typeof SHARES;
 
 /** These play in a calm cluster with the default timeouts. */
-const CALM_PARTS: readonly Part[] = ["failover", "sickness", "busyClients"];
+const CALM_PARTS: readonly Part[] = ["failover", "sickness", "busyClients", "blackout"];
 
 /** Parses names that are separated by commas. */
 export function partsOf(text: string): readonly Part[] {
@@ -105,7 +106,8 @@ export function drawSettings(random: Prng, needs: readonly Part[] | null): Setti
   if (isChanged || parts.has("standby") || parts.has("archive")) parts.delete("mistakes");
   if (parts.has("mistakes")) parts.delete("hangs");
   // Nothing else may cause an election or reject a write.
-  if (usesAuthentication) for (const part of ["failover", "sickness"]) parts.delete(part);
+  if (usesAuthentication)
+    for (const part of ["failover", "sickness", "blackout"]) parts.delete(part);
   if (parts.has("standby") || parts.has("archive") || parts.has("mistakes"))
     for (const part of CALM_PARTS) parts.delete(part);
   if (isUpgraded) parts.delete("sickness");
