@@ -212,7 +212,8 @@ export class CallEvents {
 
   vitals(): TrafficVitals {
     const { calls, clients } = this.#listeners;
-    const { stats, watch } = this.#context;
+    const { watch } = this.#context;
+    const { stats } = this.#context.replica;
     const sumOf = (types: readonly string[]): [count: number, micros: number] => {
       const all = types
         .map((type) => stats.requests.of(type))

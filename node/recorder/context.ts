@@ -2,31 +2,28 @@
 import type { Accounts } from "../base/config/memory.ts";
 import type { Share } from "../../src/base/fair-queue.ts";
 import type { WatchStore } from "../../src/mvcc/watch/watch-store.ts";
-import type { Wal } from "../../src/wal/wal.ts";
 import type { Replica } from "../replica/consensus/replica.ts";
 import type { SourceReader } from "../server/follow/source-reader.ts";
 import type { SuccessorWatch } from "../server/follow/successor-watch.ts";
-import type { Links } from "../replica/peer/links.ts";
-import type { DataDir } from "../replica/storage/data-dir.ts";
 import type { LogTimes } from "../replica/storage/log-times.ts";
-import type { StoreSpace } from "../replica/storage/store-size.ts";
 import type { EventRecord } from "./event-record.ts";
+import type { HealthMonitor } from "../replica/consensus/health-monitor.ts";
+import type { States } from "../replica/consensus/states.ts";
 
 interface Queue {
   heaviest(): Share | null;
 }
 
-export interface RecorderContext extends Replica {
+export interface RecorderContext {
+  readonly replica: Replica;
   readonly events: EventRecord;
-  readonly dataDir: DataDir;
   readonly integrity: { readonly scrub: { readonly hasDamage: boolean } };
-  readonly links: Links;
   readonly logTimes: LogTimes;
   readonly memory: Accounts;
-  readonly authenticator: { readonly passwords: Queue };
+  readonly logins: Queue;
+  readonly health: HealthMonitor;
+  readonly states: States;
   readonly sourceReader: SourceReader;
   readonly successor: SuccessorWatch;
-  readonly space: StoreSpace;
-  readonly wal: Wal;
   readonly watch: WatchStore;
 }

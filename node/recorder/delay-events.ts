@@ -15,6 +15,7 @@ import type { TakenWrites } from "../base/stats/slow-writes.ts";
 import type { ControlGroup } from "../base/runtime/control-group.ts";
 import type { RecorderContext } from "./context.ts";
 import { Recent } from "./recent.ts";
+import type { Replica } from "../replica/consensus/replica.ts";
 
 const STALL_MS_MIN = 200;
 /** The quantile at which `Recent` returns its greatest figure. */
@@ -56,6 +57,7 @@ export function causeOfStall(evidence: StallEvidence): EventCauses["stall"] {
 
 export class DelayEvents {
   readonly #context: RecorderContext;
+  readonly #replica: Replica;
   readonly #controlGroup: ControlGroup;
   /** The last reading of Linux's counters of the time for which the thread was ready, but was not allowed to run. */
   #cpuWaits = { throttledMs: 0, runQueueMs: 0 };
@@ -85,6 +87,7 @@ export class DelayEvents {
 
   constructor(context: RecorderContext, group: ControlGroup) {
     this.#context = context;
+    this.#replica = context.replica;
     this.#controlGroup = group;
   }
 
@@ -109,7 +112,7 @@ export class DelayEvents {
       if (this.#areCpuWaitsDue) this.#takeCpuWaits();
       this.#wasContinued = false;
       const standstillMs = 0;
-      this.#judgeWrites(this.#context.stats.slowLogWrites.take(), standstillMs);
+      this.#judgeWrites(this.#replica.stats.slowLogWrites.take(), standstillMs);
       return;
     }
     const cpuWaits = this.#takeCpuWaits();
@@ -135,7 +138,7 @@ export class DelayEvents {
   vitals(): Omit<DiskVitals, "freeBytes" | "totalBytes" | "isFull" | "quotaUsedBytes"> {
     const writes = this.#recentWriteCounts.sum + this.#thisSecond.writes;
     const writesMs = this.#recentWritesMs.sum + this.#thisSecond.writesMs;
-    const { samples, medianMs } = this.#context.stats.slowLogWrites.usual.read();
+    const { samples, medianMs } = this.#replica.stats.slowLogWrites.usual.read();
     return {
       writeMedianMicros: Math.round(1000 * medianMs),
       medianWrites: samples,
@@ -150,7 +153,8 @@ export class DelayEvents {
 
   /** Records a stall with its cause, and then judges the disk writes during it. */
   #onStall(measured: Omit<StallEvidence, "wasContinued" | "writeMs">): void {
-    const { config, events, stats } = this.#context;
+    const { events } = this.#context;
+    const { config, stats } = this.#replica;
     const { stallMs } = measured;
     const writes = stats.slowLogWrites.take();
     const wasContinued = this.#wasContinued;
@@ -171,7 +175,7 @@ export class DelayEvents {
    * `standstillMs` is how long the process has just stood still for a reason outside the member, or 0.
    */
   #judgeWrites(writes: TakenWrites, standstillMs: number): void {
-    const { stats } = this.#context;
+    const { stats } = this.#replica;
     // The standstill is subtracted from the longest write, which cannot lose more time than it took.
     const recentStandstillMs = Math.max(standstillMs, this.#previousStandstillMs);
     const excusedMs = Math.min(writes.worstMs, recentStandstillMs);
@@ -205,7 +209,8 @@ export class DelayEvents {
    * of the process does not count.
    */
   #noteHangingWrite(): void {
-    const { config, events, stats, wal } = this.#context;
+    const { events } = this.#context;
+    const { config, stats, wal } = this.#replica;
     const beganMs = wal.writeBeganMs;
     const isSameWrite = beganMs !== null && beganMs === this.#writeBeganMs;
     this.#writeBeganMs = beganMs;

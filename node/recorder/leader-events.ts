@@ -7,6 +7,7 @@ import type { SoftState } from "../../src/raft/ready.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
 import { Condition } from "./condition.ts";
 import type { RecorderContext } from "./context.ts";
+import type { Replica } from "../replica/consensus/replica.ts";
 
 /**
  * How many election timeouts a starting member waits before it records that there is no leader. The members of a cluster do not
@@ -28,6 +29,7 @@ interface Loss {
 
 export class LeaderEvents {
   readonly #context: RecorderContext;
+  readonly #replica: Replica;
   /** Records a period without a leader as one event with a duration. */
   readonly #noLeader: Condition;
   /** Null while there is a leader. */
@@ -39,8 +41,9 @@ export class LeaderEvents {
 
   constructor(context: RecorderContext) {
     this.#context = context;
+    this.#replica = context.replica;
     this.#noLeader = new Condition(context.events);
-    const { term } = context.raftStatus();
+    const { term } = context.replica.raftStatus();
     this.#loss = {
       cause: "start",
       formerLeader: NO_MEMBER,
@@ -73,7 +76,7 @@ export class LeaderEvents {
 
   /** Called at each heartbeat. Records that there is no leader, once that has lasted for an election timeout. */
   tick(): void {
-    const { config, loop } = this.#context;
+    const { config, loop } = this.#replica;
     if (loop.leaderMessages !== this.#leaderMessagesAtLastTick)
       this.#leaderHeardAtMs = performance.now();
     this.#leaderMessagesAtLastTick = loop.leaderMessages;
@@ -85,7 +88,8 @@ export class LeaderEvents {
   }
 
   #causeOfLoss(next: SoftState, before: SoftState): Loss["cause"] {
-    const { health, links, loop } = this.#context;
+    const { health } = this.#context;
+    const { links, loop } = this.#replica;
     // A leadership transfer began the new term. If this member led and was too slow, its slowness is the cause.
     if (loop.transferTerm === next.term && next.term > before.term)
       return before.role === "leader" && health.isSick ? "impaired" : "transfer";
@@ -98,7 +102,7 @@ export class LeaderEvents {
 
   #unnoticedMs(cause: Loss["cause"]): number {
     // A leader steps down only after it has not heard from a quorum for an election timeout.
-    if (cause === "quorumLost") return this.#context.config.electionMs;
+    if (cause === "quorumLost") return this.#replica.config.electionMs;
     return cause === "leaderSilent" ? performance.now() - this.#leaderHeardAtMs : 0;
   }
 
@@ -109,12 +113,13 @@ export class LeaderEvents {
    * - `election` otherwise.
    */
   #onLeader({ leader: peer, term }: SoftState, loss: Loss): void {
-    const { events, loop } = this.#context;
+    const { events } = this.#context;
+    const { loop } = this.#replica;
     const fields = { peer, term, formerLeader: loss.formerLeader, totalMs: this.leaderlessMs };
     this.#noLeader.end();
     this.#loss = null;
     this.#leaderHeardAtMs = performance.now();
-    const hasVotedInNewTerm = term > loss.term && this.#context.raftStatus().vote !== NO_MEMBER;
+    const hasVotedInNewTerm = term > loss.term && this.#replica.raftStatus().vote !== NO_MEMBER;
     if (loss.cause === "start" && !hasVotedInNewTerm)
       events.add({ kind: "leaderFound", cause: "start", ...fields });
     else if (term === loss.term) events.add({ kind: "leaderFound", cause: "contact", ...fields });

@@ -16,7 +16,6 @@ import type { LeaseView } from "../../src/lease/lessor.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
 import type { Origin, RequestId } from "../../src/state-machine/command.ts";
 import type { Replica } from "../replica/consensus/replica.ts";
-import type { Links } from "../replica/peer/links.ts";
 import { EndedLeases } from "./ended-leases.ts";
 import type { EventRecord } from "./event-record.ts";
 import { ClientConnection, holderOf, ensureOwnHolder } from "./lease-holder.ts";
@@ -35,9 +34,9 @@ const UNKNOWN_CLIENT = new ClientConnection(0n, "", "");
 /** The remaining seconds of a lease that has ended. */
 const NO_TIME_LEFT = -1;
 
-export interface HoldersContext extends Replica {
+export interface HoldersContext {
+  readonly replica: Replica;
   readonly events: EventRecord;
-  readonly links: Links;
 }
 
 export class LeaseHolders {
@@ -45,7 +44,7 @@ export class LeaseHolders {
   readonly ended: EndedLeases;
   /** The periods in which this member or a peer could not renew leases, for which the cluster may be blamed. */
   readonly outages: LeaseOutages;
-  readonly #context: HoldersContext;
+  readonly #replica: Replica;
   readonly #news: LeaseNewsExchange;
   /** The open connections to this member that have used a lease, by address. */
   readonly #connections = new Map<string, ClientConnection>();
@@ -56,21 +55,21 @@ export class LeaseHolders {
   readonly #revokers = new Map<string, ClientConnection>();
 
   constructor(context: HoldersContext) {
-    this.#context = context;
-    this.ended = new EndedLeases(context);
+    this.#replica = context.replica;
+    this.ended = new EndedLeases({ events: context.events, logger: context.replica.logger });
     this.outages = new LeaseOutages(
-      context.identity.memberId,
-      context.config.electionMs,
+      context.replica.identity.memberId,
+      context.replica.config.electionMs,
       performance.now(),
     );
-    this.#news = new LeaseNewsExchange(context, this.outages);
+    this.#news = new LeaseNewsExchange(context.replica, this.outages);
   }
 
   /** Returns the record of the call's connection, and creates it on first use. */
   connectionOf(call: ServerCall): ClientConnection {
     const known = this.#connections.get(call.remoteAddress);
     if (known !== undefined) return known;
-    const { memberId } = this.#context.identity;
+    const { memberId } = this.#replica.identity;
     const connection = new ClientConnection(memberId, call.remoteAddress, certificateName(call));
     // If the call has ended, `onDisconnected` may have run already, and would never remove the entry.
     if (call.ended) connection.closedMs = performance.now();
@@ -87,7 +86,7 @@ export class LeaseHolders {
   }
 
   onGranted(id: bigint, connection: ClientConnection, user: string): void {
-    const lease = this.#context.machine.lessor.find(id);
+    const lease = this.#replica.machine.lessor.find(id);
     if (lease === undefined) return;
     lease.holder = connection.holderOfGrant(user, lease.ttl * 1000, performance.now());
     this.#news.queueLease(lease);
@@ -98,7 +97,7 @@ export class LeaseHolders {
    * lease's holder. If the renewal then fails and the lease expires, it is not reported as one that was never renewed.
    */
   onRenewalAttempted(id: bigint, connection: ClientConnection, user: string): void {
-    const lease = this.#context.machine.lessor.find(id);
+    const lease = this.#replica.machine.lessor.find(id);
     if (lease === undefined) return;
     const holder = holderOf(lease);
     if (holder === null || holder.wasRenewalTried) return;
@@ -108,7 +107,7 @@ export class LeaseHolders {
   }
 
   onRenewed(id: bigint, connection: ClientConnection, user: string): void {
-    const lease = this.#context.machine.lessor.find(id);
+    const lease = this.#replica.machine.lessor.find(id);
     if (lease !== undefined) this.onRenewedAt(lease, connection, user, performance.now());
   }
 
@@ -119,7 +118,7 @@ export class LeaseHolders {
 
   /** Called when a renewal was rejected for lack of permission. This is noted only if the renewal came from the holder's host. */
   onRejected(id: bigint, connection: ClientConnection): void {
-    const lease = this.#context.machine.lessor.find(id);
+    const lease = this.#replica.machine.lessor.find(id);
     if (lease === undefined) return;
     const address = holderOf(lease)?.connection?.address;
     if (address === undefined || withoutPort(address) !== withoutPort(connection.address)) return;
@@ -134,7 +133,7 @@ export class LeaseHolders {
 
   /** Explains and records the end of a lease, if this member proposed the entry. Called before the entry revokes the lease. */
   onRevoking(id: bigint, origin: Origin, request: RequestId): void {
-    const { machine, requestIds } = this.#context;
+    const { machine, requestIds } = this.#replica;
     const isProposedHere = requestIds.hasIssued(request);
     // While this cluster follows another one, its leases end because they have ended there.
     if (!isProposedHere || machine.following.isActive) return;
@@ -186,8 +185,8 @@ export class LeaseHolders {
   tick(nowMs: number): void {
     this.outages.tick(
       nowMs,
-      this.#context.config.heartbeatMs,
-      this.#context.leader() !== NO_MEMBER,
+      this.#replica.config.heartbeatMs,
+      this.#replica.leader() !== NO_MEMBER,
     );
     const hasClients = this.#connections.size > 0;
     this.#news.tick(nowMs, hasClients);

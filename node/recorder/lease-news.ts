@@ -18,7 +18,6 @@ import { copyBytes } from "../../src/base/bytes.ts";
 import type { LeaseView } from "../../src/lease/lessor.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
 import type { Replica } from "../replica/consensus/replica.ts";
-import type { Links } from "../replica/peer/links.ts";
 import { ClientConnection, holderOf, ensureOwnHolder } from "./lease-holder.ts";
 import type { LeaseOutages } from "./lease-outages.ts";
 
@@ -41,12 +40,8 @@ const CONNECTIONS_MAX = 50_000;
 /** The age of something that has never happened. Most ages are of that kind, and 0 takes no bytes on the wire. */
 const NEVER = 0;
 
-interface NewsContext extends Replica {
-  readonly links: Links;
-}
-
 export class LeaseNewsExchange {
-  readonly #context: NewsContext;
+  readonly #replica: Replica;
   readonly #outages: LeaseOutages;
   readonly #startedUnixMs = Date.now();
   /** The open connections of other members, by member and address. */
@@ -68,8 +63,8 @@ export class LeaseNewsExchange {
    */
   #recap: Iterator<LeaseView, undefined> | null = null;
 
-  constructor(context: NewsContext, outages: LeaseOutages) {
-    this.#context = context;
+  constructor(replica: Replica, outages: LeaseOutages) {
+    this.#replica = replica;
     this.#outages = outages;
   }
 
@@ -104,7 +99,7 @@ export class LeaseNewsExchange {
    * silent member.
    */
   tick(nowMs: number, hasClients: boolean): void {
-    const { config, links } = this.#context;
+    const { config, links } = this.#replica;
     // A round begins early if the queue of leases is half full, because a full queue drops news.
     const isHalfFull = this.#changedLeases.length >= LEASES_MAX / 2;
     if (!isHalfFull && nowMs - this.#sentMs < config.electionMs / ROUNDS_PER_ELECTION) return;
@@ -138,7 +133,7 @@ export class LeaseNewsExchange {
       // In a recap, a peer also passes on what it has heard about the clients of other members. Ages do not include the time in
       // transit, so a renewal looks later with each hop. The slack keeps such secondhand news from replacing a direct report of
       // the same renewal.
-      const slackMs = reported.member === peer ? 0 : this.#context.config.electionMs;
+      const slackMs = reported.member === peer ? 0 : this.#replica.config.electionMs;
       for (const holder of reported.holders)
         this.#applyHolderNews(connection, holder, slackMs, nowMs);
     }
@@ -151,7 +146,7 @@ export class LeaseNewsExchange {
     slackMs: number,
     nowMs: number,
   ): void {
-    const lease = this.#context.machine.lessor.find(reported.id);
+    const lease = this.#replica.machine.lessor.find(reported.id);
     if (lease === undefined) return;
     const ttlMs = lease.ttl * 1000;
     const grantedMs = timeOf(reported.grantedAgeMs, nowMs);
@@ -198,8 +193,8 @@ export class LeaseNewsExchange {
    * Queues the next leases of the recap for a new leader. Returns false if no recap is due, or if the leader is not connected.
    */
   #continueRecap(): boolean {
-    const { links, machine } = this.#context;
-    const leader = this.#context.leader();
+    const { links, machine } = this.#replica;
+    const leader = this.#replica.leader();
     const isConnected = links.activeSinceMs(leader) !== null;
     const isNewLeader = leader !== this.#leader;
     // Each new leader gets a recap from the beginning.

@@ -16,6 +16,7 @@ import { type EventRecord, type NewEvent, REASON_LENGTH_MAX } from "./event-reco
 import type { RaftStatus } from "../../src/raft/status.ts";
 import { LagTrend } from "./lag-trend.ts";
 import { Recent } from "./recent.ts";
+import type { Replica } from "../replica/consensus/replica.ts";
 
 const SLOW_ROUND_TRIP_MS = 20;
 /**
@@ -37,22 +38,24 @@ const PEER_FALLS_BEHIND =
 
 export class PeerEvents {
   readonly #context: RecorderContext;
+  readonly #replica: Replica;
   readonly #peers = new Map<Link, Peer>();
 
   constructor(context: RecorderContext) {
     this.#context = context;
+    this.#replica = context.replica;
   }
 
   /** Called once a second. */
   tick(): void {
     const links = this.#links();
-    const { members } = this.#context.machine;
-    const { lastIndex, progress } = this.#context.raftStatus();
+    const { members } = this.#replica.machine;
+    const { lastIndex, progress } = this.#replica.raftStatus();
     for (const link of links) {
       const peer = this.#peerOf(link);
       peer.tick(members.get(link.peer)?.peerUrls ?? []);
       if (peer.lag.tick(matchOf(progress, link) ?? lastIndex, lastIndex))
-        this.#context.logger.warn({ peer: link.peer }, PEER_FALLS_BEHIND);
+        this.#replica.logger.warn({ peer: link.peer }, PEER_FALLS_BEHIND);
     }
     for (const [link, peer] of this.#peers) {
       if (links.includes(link)) continue;
@@ -62,7 +65,7 @@ export class PeerEvents {
   }
 
   vitals(): PeerVitals[] {
-    const { lastIndex, progress } = this.#context.raftStatus();
+    const { lastIndex, progress } = this.#replica.raftStatus();
     return this.#links().map((link) => {
       const match = matchOf(progress, link) ?? lastIndex;
       return { ...this.#peerOf(link).vitals(), lagEntries: lastIndex - match };
@@ -71,7 +74,7 @@ export class PeerEvents {
 
   /** Returns the links to current members. The link to a removed member stays open for a while, and is left out. */
   #links(): readonly Link[] {
-    const { links, machine } = this.#context;
+    const { links, machine } = this.#replica;
     return links.all().filter(({ peer }) => !machine.members.isRemoved(peer));
   }
 

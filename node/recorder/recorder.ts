@@ -23,6 +23,7 @@ import { ProcessEvents } from "./process-events.ts";
 import { SpaceEvents } from "./space-events.ts";
 import { StandingEvents } from "./standing-events.ts";
 import { type Shares, TurnEvents } from "./turn-events.ts";
+import type { Replica } from "../replica/consensus/replica.ts";
 
 /** How the member's previous run ended. */
 export interface LastEnd {
@@ -56,6 +57,7 @@ const FALLS_BEHIND =
 
 export class Recorder {
   readonly #context: RecorderContext;
+  readonly #replica: Replica;
   readonly #startedUnixMs = Date.now();
   readonly #delays: DelayEvents;
   readonly #leader: LeaderEvents;
@@ -74,6 +76,7 @@ export class Recorder {
   constructor(context: RecorderContext) {
     const cgroup = new ControlGroup();
     this.#context = context;
+    this.#replica = context.replica;
     this.#delays = new DelayEvents(context, cgroup);
     this.#leader = new LeaderEvents(context);
     this.#peers = new PeerEvents(context);
@@ -104,7 +107,7 @@ export class Recorder {
   /** `lateMs` is how late the heartbeat timer has fired. `cpuMs` is the event loop's CPU time since the previous heartbeat. */
   onHeartbeat(lateMs: number, cpuMs: number): void {
     this.#delays.onHeartbeat(lateMs, cpuMs);
-    const isBusy = cpuMs > REST_CPU_SHARE * this.#context.config.heartbeatMs;
+    const isBusy = cpuMs > REST_CPU_SHARE * this.#replica.config.heartbeatMs;
     if (isBusy || lateMs > REST_LATE_MS) this.#secondsUntilCgroupRead = 0;
     this.#leader.tick();
   }
@@ -114,9 +117,9 @@ export class Recorder {
     if (readsCgroup) this.#secondsUntilCgroupRead = REST_SECONDS;
     this.#delays.tick(readsCgroup);
     this.#peers.tick();
-    if (this.#lag.tick(this.#context.loop.applied, this.#context.raftStatus().commit))
-      this.#context.logger.warn({}, FALLS_BEHIND);
-    const { loop, stats } = this.#context;
+    if (this.#lag.tick(this.#replica.loop.applied, this.#replica.raftStatus().commit))
+      this.#replica.logger.warn({}, FALLS_BEHIND);
+    const { loop, stats } = this.#replica;
     stats.copy.onApplied(loop.applied, this.#lag.isFallingBehind, performance.now());
     this.#process.tick(readsCgroup);
     this.#space.tick();
@@ -127,13 +130,14 @@ export class Recorder {
   }
 
   #heaviestShares(): Shares {
-    const { authenticator, loop, memory } = this.#context;
+    const { logins, memory } = this.#context;
+    const { loop } = this.#replica;
     return {
       mainThread: systemScheduler.heaviest(),
       log: loop.proposals.heaviest(performance.now()),
       disk: memory.diskReads.heaviest(),
       memory: memory.responses.heaviest(),
-      logins: authenticator.passwords.heaviest(),
+      logins: logins.heaviest(),
       handshakes: this.#serving?.clients.heaviestInHandshakes() ?? null,
     };
   }
@@ -166,7 +170,8 @@ export class Recorder {
   }
 
   vitals(setAside: SetAside[] | null): MemberVitals {
-    const { config, loop, machine, watch } = this.#context;
+    const { watch } = this.#context;
+    const { config, loop, machine } = this.#replica;
     const tls = this.#serving?.tls;
     const certificates = (tls === undefined ? [] : [tls.client, tls.peer])
       .flatMap(({ material }) => material.loaded)
@@ -186,7 +191,7 @@ export class Recorder {
       keepsAllHistory: config.autoCompaction.mode === "off",
       setAside: setAside ?? [],
       isFallingBehind: this.#lag.isFallingBehind,
-      snapshotNeedsBytes: this.#context.stats.copy.neededBytes(performance.now()),
+      snapshotNeedsBytes: this.#replica.stats.copy.neededBytes(performance.now()),
       emptyLeases: countEmptyLeases(machine.lessor),
       knowsSetAside: setAside !== null,
       loopDelayMs: this.#delays.loopDelayMs,

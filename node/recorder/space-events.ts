@@ -18,13 +18,13 @@ export class SpaceEvents {
   constructor(context: RecorderContext) {
     this.#context = context;
     this.#lowSpace = new Condition(context.events);
-    this.#alarms = context.machine.alarms.list();
+    this.#alarms = context.replica.machine.alarms.list();
   }
 
   /** Called once a second. */
   tick(): void {
     const previousAlarms = this.#alarms;
-    this.#alarms = this.#context.machine.alarms.list();
+    this.#alarms = this.#context.replica.machine.alarms.list();
     this.#recordAlarms("alarmRaised", this.#alarms, previousAlarms);
     this.#recordAlarms("alarmCleared", previousAlarms, this.#alarms);
     const { freeBytes, totalBytes, isFull } = this.vitals();
@@ -46,7 +46,7 @@ export class SpaceEvents {
   }
 
   vitals(): Pick<DiskVitals, "freeBytes" | "totalBytes" | "isFull" | "quotaUsedBytes"> {
-    const { dataDir, space, wal } = this.#context;
+    const { dataDir, space, wal } = this.#context.replica;
     const { free, total } = dataDir.space.size;
     // The size is infinite if the file system does not report it.
     const isKnown = Number.isSafeInteger(total);

@@ -79,7 +79,8 @@ export class StandingEvents {
   }
 
   #noteBacklogs(): void {
-    const { config, loop, machine, memory, watch } = this.#context;
+    const { memory, watch } = this.#context;
+    const { config, loop, machine } = this.#context.replica;
     const { buffer } = machine;
     const noteBudget = (
       cause: EventCauses["backlog"],

@@ -23,8 +23,6 @@ import type { Store } from "../../src/mvcc/store.ts";
 import { OPEN_END } from "../../src/mvcc/tree-node.ts";
 import type { Replica } from "../replica/consensus/replica.ts";
 import { systemScheduler } from "../base/runtime/scheduler.ts";
-import type { DataDir } from "../replica/storage/data-dir.ts";
-import type { StoreSpace } from "../replica/storage/store-size.ts";
 import { type Forecast, QuotaForecast } from "./quota-forecast.ts";
 import { UsageFile } from "./usage-file.ts";
 
@@ -87,14 +85,8 @@ interface Floor {
   readonly floorBytes: number;
 }
 
-interface UsageContext extends Replica {
-  readonly dataDir: DataDir;
-  readonly space: StoreSpace;
-  dbSize(): number;
-}
-
 export class Usage {
-  readonly #context: UsageContext;
+  readonly #replica: Replica;
   #opening: Promise<UsageFile> | null = null;
   #file: UsageFile | null = null;
   /** One entry for each of the last `WRITE_SECONDS` seconds: the revision of `#store`, and the number of reads so far. */
@@ -117,8 +109,8 @@ export class Usage {
   /** The number of those calls whose count has begun. */
   runningCounts = 0;
 
-  constructor(context: UsageContext) {
-    this.#context = context;
+  constructor(replica: Replica) {
+    this.#replica = replica;
   }
 
   /** The last periodic count, which may be from before the member's last start. */
@@ -128,19 +120,19 @@ export class Usage {
 
   /** When the quota will be reached at the latest rate of growth; null if the store does not grow steadily. */
   get forecast(): Forecast | null {
-    return this.#forecast?.forecastFor(this.#context.space.roomBytes) ?? null;
+    return this.#forecast?.forecastFor(this.#replica.space.roomBytes) ?? null;
   }
 
   /** Reads the file with the last periodic count and the samples, unless that has been done. */
   async load(): Promise<UsageFile> {
-    const { dataDir, identity } = this.#context;
+    const { dataDir, identity } = this.#replica;
     this.#opening ??= UsageFile.open(dataDir.usagePath, identity.clusterId);
     return (this.#file = await this.#opening);
   }
 
   /** Called once a second. Takes samples for the forecast and the write rates, and starts the periodic count when it is due. */
   tick(nowMs: number): void {
-    const { machine, config } = this.#context;
+    const { machine, config } = this.#replica;
     const { store } = machine;
     if (store !== this.#store) {
       this.#store = store;
@@ -150,13 +142,13 @@ export class Usage {
     }
     this.#forecast?.add({
       atMs: nowMs,
-      usedBytes: this.#context.space.quotaUsedBytes,
+      usedBytes: this.#replica.space.quotaUsedBytes,
       keys: store.keyCount,
       createdKeys: store.counts.createdKeys,
       createdBytes: store.counts.createdBytes,
       compactRevision: store.compactRevision,
     });
-    const reads = this.#context.stats.readActivity;
+    const reads = this.#replica.stats.readActivity;
     if (this.#activity.push({ atMs: nowMs, revision: store.revision, reads }) > WRITE_SECONDS)
       this.#activity.shift();
     if (!this.#isCounting) this.#maybeCountAll(store, nowMs, reads);
@@ -164,13 +156,13 @@ export class Usage {
 
   /** Starts the periodic count if the pause since the last one is over. `reads` is the number of reads so far. */
   #maybeCountAll(store: Store, nowMs: number, reads: number): void {
-    const { config } = this.#context;
+    const { config } = this.#replica;
     const { atMs, workMs } = this.#lastCount;
     // The expected work of the next count. The last one tells too little if there was none yet, or if the store has grown.
     const costMs = Math.max(workMs, store.keyCount * KEY_MS);
     const isMisleading = this.#isLastCountMisleading(store);
     const isIdle = this.#isIdle(store, reads);
-    const isNearlyFull = this.#context.dbSize() >= config.quotaBytes * NEARLY_FULL;
+    const isNearlyFull = this.#replica.space.bytes >= config.quotaBytes * NEARLY_FULL;
     const isHurried = this.#isWantedSoon || (isMisleading && (isIdle || isNearlyFull));
     const usualPauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, costMs * PAUSE_FACTOR));
     const pauseMs = isHurried
@@ -183,7 +175,7 @@ export class Usage {
   #isLastCountMisleading(store: Store): boolean {
     const { recordBytes, createdBytes } = this.#lastCount;
     const changedBytes = Math.max(
-      Math.abs(this.#context.machine.buffer.totals(Bucket.keys).bytes - recordBytes),
+      Math.abs(this.#replica.machine.buffer.totals(Bucket.keys).bytes - recordBytes),
       // New keys may have taken the place of deleted ones.
       store.counts.createdBytes - createdBytes,
     );
@@ -212,7 +204,7 @@ export class Usage {
     ranges: readonly Interval[],
     pause: () => Promise<void>,
   ): Promise<UsageCount> {
-    const { store } = this.#context.machine;
+    const { store } = this.#replica.machine;
     const { revision } = store;
     const unixMs = Date.now();
     // A count also has the number of recent writes of each group. They are counted from the versions in the index, so the period
@@ -281,7 +273,7 @@ export class Usage {
    */
   #totalIn({ total, rows }: UsageCount, prefix: Key): UsageGroup | null {
     if (prefix === ALL) return total;
-    const { store } = this.#context.machine;
+    const { store } = this.#replica.machine;
     const keysUnder = (key: Key): number => store.count(key, prefixEnd(key) ?? OPEN_END);
     const folder = `${prefix}/` as Key;
     const keys = keysUnder(prefix);
@@ -295,7 +287,7 @@ export class Usage {
    * Never rejects, because the member works without the count.
    */
   async #countAll(wasMisleading: boolean): Promise<void> {
-    const { machine, logger } = this.#context;
+    const { machine, logger } = this.#replica;
     const recordBytes = machine.buffer.totals(Bucket.keys).bytes;
     const { createdBytes } = machine.store.counts;
     let workMs = 0;
@@ -315,7 +307,7 @@ export class Usage {
       if ((isSample || wasMisleading) && !this.#isStopped) this.#save();
     } catch (error) {
       const reason = QuorateError.from(error).message;
-      if (!this.#isStopped && machine === this.#context.machine)
+      if (!this.#isStopped && machine === this.#replica.machine)
         logger.warn({ reason }, "cannot count what fills the store");
     } finally {
       this.#lastCount = { atMs: performance.now(), workMs, recordBytes, createdBytes };
@@ -324,7 +316,7 @@ export class Usage {
   }
 
   #save(): void {
-    const { dataDir, logger } = this.#context;
+    const { dataDir, logger } = this.#replica;
     if (dataDir.space.isFull) return;
     this.#isUnsaved = false;
     this.#saving = this.#saving

@@ -3,8 +3,9 @@
  * fails.
  */
 import type { Profiles } from "./http/profiles.ts";
-import type { Member } from "./member/member.ts";
 import type { CallSpans } from "../base/stats/call-spans.ts";
+import type { CallContext } from "./rpc/context.ts";
+import type { Replica } from "../replica/consensus/replica.ts";
 
 /** The tracing and the profiling of a member. Each field is null if its feature is off. */
 export interface Diagnostics {
@@ -12,34 +13,34 @@ export interface Diagnostics {
   readonly profiles: Profiles | null;
 }
 
-export async function openDiagnostics(member: Member): Promise<Diagnostics> {
+export async function openDiagnostics(context: CallContext): Promise<Diagnostics> {
   const warnAndDisable = (feature: string) => (error: unknown) => {
-    member.logger.warn({ reason: String(error) }, `${feature} could not be enabled`);
+    context.replica.logger.warn({ reason: String(error) }, `${feature} could not be enabled`);
     return null;
   };
   return {
-    spans: await openSpans(member).catch(warnAndDisable("tracing")),
-    profiles: await openProfiles(member).catch(warnAndDisable("profiles")),
+    spans: await openSpans(context.replica).catch(warnAndDisable("tracing")),
+    profiles: await openProfiles(context).catch(warnAndDisable("profiles")),
   };
 }
 
-async function openSpans(member: Member): Promise<CallSpans | null> {
-  const { config, logger } = member;
+async function openSpans(replica: Replica): Promise<CallSpans | null> {
+  const { config, logger } = replica;
   if (config.tracing === null) return null;
   const { CallSpans } = await import("../base/stats/call-spans.ts");
   const spans = new CallSpans({
     config: config.tracing,
     logger,
-    timeline: member.loop.timeline,
+    timeline: replica.loop.timeline,
     // The collector is not an authenticated user, so it gets fewer details while authentication is on.
-    isRestricted: () => member.machine.auth.enabled,
+    isRestricted: () => replica.machine.auth.enabled,
   });
   logger.info({ collector: config.tracing.target }, "tracing is on");
   return spans;
 }
 
-async function openProfiles(member: Member): Promise<Profiles | null> {
-  if (!member.config.servesProfiles) return null;
+async function openProfiles(context: CallContext): Promise<Profiles | null> {
+  if (!context.replica.config.servesProfiles) return null;
   const { Profiles } = await import("./http/profiles.ts");
-  return await Profiles.start(member);
+  return await Profiles.start(context);
 }

@@ -3,16 +3,8 @@
  * long as the peer makes progress, within the log's allowance. Otherwise a peer would need one snapshot after another, for as
  * long as clients write.
  */
-import type { Logger } from "../../../src/base/ports.ts";
-import type { RaftStatus } from "../../../src/raft/status.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
-import type { DiskSpace } from "../storage/disk-space.ts";
-
-export interface CatchUpsContext {
-  readonly logger: Logger;
-  readonly dataDir: { readonly space: Pick<DiskSpace, "fits"> };
-  raftStatus(): Pick<RaftStatus, "progress" | "commit">;
-}
+import type { Replica } from "./replica.ts";
 
 interface CatchUp {
   /** The peer has, or will have, everything up to this entry. */
@@ -33,11 +25,11 @@ const NO_ROOM =
   "gave up a snapshot, because the disk has no room for the writes that arrive during the transfer: enlarge the disk, or write less";
 
 export class CatchUps {
-  readonly #context: CatchUpsContext;
+  readonly #replica: Replica;
   readonly #byPeer = new Map<MemberId, CatchUp>();
 
-  constructor(context: CatchUpsContext) {
-    this.#context = context;
+  constructor(replica: Replica) {
+    this.#replica = replica;
   }
 
   /** Whether a peer is receiving or opening a snapshot, and so cannot take entries yet. */
@@ -76,7 +68,7 @@ export class CatchUps {
     for (const [peer, catchUp] of this.#byPeer) {
       const match = this.#matchOf(peer);
       if (catchUp.stalledAtMs !== Infinity) {
-        const isNeeded = match !== undefined && match < this.#context.raftStatus().commit;
+        const isNeeded = match !== undefined && match < this.#replica.raftStatus().commit;
         if (!isNeeded || nowMs > catchUp.stalledAtMs) {
           this.#byPeer.delete(peer);
           continue;
@@ -102,17 +94,17 @@ export class CatchUps {
       if (stalledAtMs !== Infinity || abort.signal.aborted) continue;
       const isLogGone = index + 1 < firstIndex && this.#matchOf(peer) !== undefined;
       if (!isLogGone && (!beganWithRoom || this.#hasRoom())) continue;
-      this.#context.logger.warn({ peer, index }, NO_ROOM);
+      this.#replica.logger.warn({ peer, index }, NO_ROOM);
       abort.abort();
     }
   }
 
   /** Only a leader knows how far a peer is, and only if the peer is a member. */
   #matchOf(peer: MemberId): number | undefined {
-    return this.#context.raftStatus().progress.find(({ id }) => id === peer)?.match;
+    return this.#replica.raftStatus().progress.find(({ id }) => id === peer)?.match;
   }
 
   #hasRoom(): boolean {
-    return this.#context.dataDir.space.fits(ROOM_BYTES);
+    return this.#replica.dataDir.space.fits(ROOM_BYTES);
   }
 }

@@ -5,18 +5,13 @@
 import { encodeClusterVersionSet } from "../../../src/api/gen/command.ts";
 import { encodeDowngradeInfo } from "../../../src/api/gen/maintenance.ts";
 import type { BackendView } from "../../../src/backend/backend.ts";
-import type { Logger } from "../../../src/base/ports.ts";
 import { CommandField } from "../../../src/state-machine/command.ts";
 import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
 import { clusterVersionIn } from "../../../src/state-machine/versions.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
-import type { Identity } from "../storage/data-dir.ts";
-import type { RaftLoop } from "./raft-loop.ts";
-import type { Links } from "../peer/links.ts";
-import type { MemberStats } from "../../base/stats/stats.ts";
-import type { RequestIds } from "./request-ids.ts";
 import { proposeInternal } from "./propose.ts";
 import { ETCD_VERSION } from "../../base/runtime/version.ts";
+import type { Replica } from "./replica.ts";
 
 export interface MinorVersion {
   readonly major: number;
@@ -107,22 +102,12 @@ export function isDowngradeComplete({
   return members.every((each) => each !== null && compareMinor(each, target) === 0);
 }
 
-export interface ClusterVersionContext {
-  readonly identity: Identity;
-  readonly machine: StateMachine;
-  readonly links: Links;
-  readonly logger: Logger;
-  readonly loop: RaftLoop;
-  readonly requestIds: RequestIds;
-  readonly stats: Pick<MemberStats, "requests">;
-}
-
 /** The version that each member serves, this one first; null for a member that is not connected. */
 function memberVersions({
   identity,
   machine,
   links,
-}: Pick<ClusterVersionContext, "identity" | "machine" | "links">): (MinorVersion | null)[] {
+}: Pick<Replica, "identity" | "machine" | "links">): (MinorVersion | null)[] {
   const peers = machine.members.list().filter(({ id }) => id !== identity.memberId);
   const versions = peers.map(({ id }) => links.etcdVersionOf(id as MemberId));
   return [ETCD_VERSION, ...versions].map((version) => (version === null ? null : minorOf(version)));
@@ -133,28 +118,28 @@ function memberVersions({
  * offered only then, so that a client does not lose the RPC when it changes its endpoint.
  */
 export function allMembersServe(
-  context: Pick<ClusterVersionContext, "identity" | "machine" | "links">,
+  replica: Pick<Replica, "identity" | "machine" | "links">,
   minimum: MinorVersion,
 ): boolean {
-  return memberVersions(context).every((each) => each === null || compareMinor(each, minimum) >= 0);
+  return memberVersions(replica).every((each) => each === null || compareMinor(each, minimum) >= 0);
 }
 
 /** Announces a downgrade to `targetVersion`, `major.minor.patch`; null ends the downgrade in progress. */
 export async function proposeDowngrade(
-  context: Pick<ClusterVersionContext, "loop" | "requestIds" | "stats">,
+  replica: Pick<Replica, "loop" | "requestIds" | "stats">,
   targetVersion: string | null,
 ): Promise<void> {
   const info = { enabled: targetVersion !== null, targetVersion: targetVersion ?? "" };
-  await proposeInternal(context, CommandField.downgrade, Buffer.from(encodeDowngradeInfo(info)));
+  await proposeInternal(replica, CommandField.downgrade, Buffer.from(encodeDowngradeInfo(info)));
 }
 
 /** Keeps the cluster version and the downgrade up to date with what the members serve. */
 export class ClusterVersion {
-  readonly #context: ClusterVersionContext;
+  readonly #replica: Replica;
   #proposing = false;
 
-  constructor(context: ClusterVersionContext) {
-    this.#context = context;
+  constructor(replica: Replica) {
+    this.#replica = replica;
   }
 
   /**
@@ -175,28 +160,28 @@ export class ClusterVersion {
   }
 
   #observe(): ObservedVersions {
-    const { machine } = this.#context;
+    const { machine } = this.#replica;
     const { enabled, targetVersion } = machine.versions.downgrade;
     return {
       cluster: minorOf(clusterVersionOf(machine)),
       downgradeTarget: enabled ? minorOf(targetVersion) : null,
-      members: memberVersions(this.#context),
+      members: memberVersions(this.#replica),
     };
   }
 
   async #set({ major, minor }: MinorVersion): Promise<void> {
-    const { machine, logger } = this.#context;
+    const { machine, logger } = this.#replica;
     const before = clusterVersionOf(machine);
     const version = `${major}.${minor}.0`;
     const body = Buffer.from(encodeClusterVersionSet({ version }));
-    await proposeInternal(this.#context, CommandField.clusterVersion, body);
+    await proposeInternal(this.#replica, CommandField.clusterVersion, body);
     logger.info({ before, version }, "cluster version changed");
   }
 
   async #endDowngrade(): Promise<void> {
-    const { machine, logger } = this.#context;
+    const { machine, logger } = this.#replica;
     const { targetVersion } = machine.versions.downgrade;
-    await proposeDowngrade(this.#context, null);
+    await proposeDowngrade(this.#replica, null);
     logger.info({ version: targetVersion }, "cluster has been downgraded");
   }
 }

@@ -20,17 +20,14 @@ import { describeImpairment, type Impairment } from "../../../src/api/impairment
 import { MEMBER_STATES, type MemberState, toMemberState } from "../../../src/api/member-states.ts";
 import { majority } from "../../../src/raft/quorum.ts";
 import { type MemberId, NO_MEMBER } from "../../../src/raft/types.ts";
-import type { Wal } from "../../../src/wal/wal.ts";
-import type { PeerCalls } from "../peer/calls.ts";
 import { makeHandshake } from "../peer/handshake.ts";
 import type { Link } from "../peer/link.ts";
-import type { Links } from "../peer/links.ts";
-import type { DataDir } from "../storage/data-dir.ts";
 import { ReadProbe } from "../storage/read-probe.ts";
 import { type Delays, ImpairmentJudge } from "./impairment.ts";
 import { transferLeadershipAway } from "./leadership-transfer.ts";
 import { LinkLoad } from "./link-load.ts";
 import type { Replica } from "./replica.ts";
+import type { States } from "./states.ts";
 
 const REPORTS_PER_ELECTION = 5;
 /**
@@ -46,13 +43,6 @@ const ENDLESS_MS = 1_000_000;
 const TRANSFER_PAUSE_ELECTIONS = 3;
 const NEVER = Number.NEGATIVE_INFINITY;
 const NO_DELAYS: Delays = { process: 0, disk: 0, network: 0, leaderLink: 0 };
-
-interface HealthContext extends Replica {
-  readonly dataDir: DataDir;
-  readonly links: Links;
-  readonly peers: PeerCalls;
-  readonly wal: Wal;
-}
 
 /** What a peer has reported about its health. This member compares its own delays with the peer's. */
 interface PeerHealth {
@@ -82,7 +72,8 @@ interface ReceivedReport extends PeerHealth {
 }
 
 export class HealthMonitor {
-  readonly #context: HealthContext;
+  readonly #replica: Replica;
+  readonly #states: () => States;
   readonly #healthJudge: ImpairmentJudge;
   readonly #distanceJudge: ImpairmentJudge;
   readonly #readProbe: ReadProbe;
@@ -111,13 +102,14 @@ export class HealthMonitor {
   /** The earliest time for the next leadership transfer. */
   #transferAtMs = 0;
 
-  constructor(context: HealthContext) {
-    const { electionMs, heartbeatMs } = context.config;
-    this.#context = context;
+  constructor(replica: Replica, states: () => States) {
+    const { electionMs, heartbeatMs } = replica.config;
+    this.#replica = replica;
+    this.#states = states;
     this.#healthJudge = new ImpairmentJudge(electionMs);
     this.#distanceJudge = new ImpairmentJudge(electionMs, "distance");
     this.#linkLoad = new LinkLoad(electionMs);
-    this.#readProbe = new ReadProbe(context.dataDir.identityPath);
+    this.#readProbe = new ReadProbe(replica.dataDir.identityPath);
     this.#intervalMs = Math.ceil(electionMs / REPORTS_PER_ELECTION / heartbeatMs) * heartbeatMs;
     this.#dueAfterMs = this.#intervalMs - heartbeatMs / 2;
   }
@@ -134,7 +126,7 @@ export class HealthMonitor {
   /** Whether the member is impaired so badly that the delay which causes it exceeds an election timeout. */
   get isStalled(): boolean {
     const { delays = NO_DELAYS } = this.#recentDelays.at(-1) ?? {};
-    return this.#impairment !== null && delays[this.#impairment] > this.#context.config.electionMs;
+    return this.#impairment !== null && delays[this.#impairment] > this.#replica.config.electionMs;
   }
 
   /** Whether the member is impaired, and too few peers answer it for a quorum. */
@@ -153,13 +145,13 @@ export class HealthMonitor {
   }
 
   get #wantsSuccessor(): boolean {
-    return this.isSick || this.#isDistant || this.#context.states.own === "outvoted";
+    return this.isSick || this.#isDistant || this.#states().own === "outvoted";
   }
 
   /** Whether the peer has echoed a new report of this member within the last election timeout. */
   isAnswering(peer: MemberId): boolean {
     const { answeredAtMs = NEVER } = this.#receivedReports.get(peer) ?? {};
-    return performance.now() - answeredAtMs < this.#context.config.electionMs;
+    return performance.now() - answeredAtMs < this.#replica.config.electionMs;
   }
 
   /** Returns the state in the peer's last report, or null if the peer has sent no report lately. */
@@ -167,7 +159,7 @@ export class HealthMonitor {
     const received = this.#receivedReports.get(peer);
     if (
       received === undefined ||
-      performance.now() - received.atMs > this.#context.config.electionMs
+      performance.now() - received.atMs > this.#replica.config.electionMs
     )
       return null;
     // A state that this release does not know counts as slow.
@@ -176,7 +168,7 @@ export class HealthMonitor {
 
   /** Whether the peer is connected and has sent a report, so that this member can forward the calls of clients to it. */
   takesCalls(peer: MemberId): boolean {
-    return this.#context.links.activeSinceMs(peer) !== null && this.#receivedReports.has(peer);
+    return this.#replica.links.activeSinceMs(peer) !== null && this.#receivedReports.has(peer);
   }
 
   /** Returns the round-trip time of a call that goes to the peer, and from there to the peer's leader. */
@@ -204,7 +196,7 @@ export class HealthMonitor {
     const silentMs = atMs - (previous?.atMs ?? 0);
     // A peer that returns after a silence and knows no leader was down or cut off itself. Its silence was not this member's
     // fault, so the evidence against this member is dropped.
-    if (silentMs > this.#context.config.electionMs && report.leader === NO_MEMBER)
+    if (silentMs > this.#replica.config.electionMs && report.leader === NO_MEMBER)
       for (const judge of [this.#healthJudge, this.#distanceJudge]) judge.forget();
     const isNewEcho = report.echoMs !== 0 && report.echoMs !== previous?.report.echoMs;
     const answeredAtMs = isNewEcho ? atMs : (previous?.answeredAtMs ?? NEVER);
@@ -228,7 +220,7 @@ export class HealthMonitor {
    * previous one.
    */
   tick(nowMs: number, lateMs: number, cpuMs: number): void {
-    const { identity, links, machine } = this.#context;
+    const { identity, links, machine } = this.#replica;
     const allLinks = links.all();
     if (allLinks.length === 0 && !this.#wantsSuccessor) return;
     const { voters } = machine.membership();
@@ -239,7 +231,7 @@ export class HealthMonitor {
     const own = this.#measure(nowMs, lateMs, otherVoters, peersNeeded);
     this.#rememberDelays(own, nowMs);
     this.#noteSlowLeader(own, nowMs);
-    this.#context.loop.proposals.window.onRoundTrip(Math.max(own.network, own.leaderLink));
+    this.#replica.loop.proposals.window.onRoundTrip(Math.max(own.network, own.leaderLink));
 
     const verdictBefore = this.#healthJudge.impairment;
     let isAnyDiskSlow = false;
@@ -248,16 +240,16 @@ export class HealthMonitor {
     // Reads from the disk are timed only if the peers could form a quorum without this member.
     if (otherVoters.length >= quorum) this.#maybeProbeReads(nowMs, isAnyDiskSlow);
     this.#updateCutOff(otherVoters, peersNeeded, lateMs);
-    this.#isOutrun = this.#context.isLeader() && this.#isOutrunBy(otherVoters, quorum, nowMs);
+    this.#isOutrun = this.#replica.isLeader() && this.#isOutrunBy(otherVoters, quorum, nowMs);
 
     this.#measureTraffic(allLinks, nowMs);
     this.#maybeMakeReportsDue(verdictBefore, lateMs);
     this.#sendReports(allLinks, nowMs);
-    if (this.#wantsSuccessor && this.#context.isLeader()) void this.#maybeTransfer(nowMs);
+    if (this.#wantsSuccessor && this.#replica.isLeader()) void this.#maybeTransfer(nowMs);
   }
 
   #rememberDelays(own: Delays, nowMs: number): void {
-    const { electionMs } = this.#context.config;
+    const { electionMs } = this.#replica.config;
     this.#recentDelays = this.#recentDelays.filter(({ atMs }) => nowMs - atMs < electionMs);
     this.#recentDelays.push({ delays: own, atMs: nowMs });
   }
@@ -267,7 +259,7 @@ export class HealthMonitor {
    * the fault may have ended, or may affect all members.
    */
   #maybeProbeReads(nowMs: number, isAnyDiskSlow: boolean): void {
-    void this.#readProbe.maybeRead(nowMs, isAnyDiskSlow ? 0 : this.#context.config.electionMs);
+    void this.#readProbe.maybeRead(nowMs, isAnyDiskSlow ? 0 : this.#replica.config.electionMs);
   }
 
   /**
@@ -275,7 +267,7 @@ export class HealthMonitor {
    * have been paused, and a Raft message may just have carried a report with the delays from before the pause.
    */
   #maybeMakeReportsDue(verdictBefore: Impairment | null, lateMs: number): void {
-    const state = this.#context.states.own;
+    const state = this.#states().own;
     const { harmlessMs, impairment: verdict } = this.#healthJudge;
     if (lateMs > harmlessMs || verdict !== verdictBefore || state !== this.#previousState)
       this.#reportSentAtMs.clear();
@@ -316,7 +308,7 @@ export class HealthMonitor {
     nowMs: number,
     cpuMs: number,
   ): boolean {
-    const { config, machine } = this.#context;
+    const { config, machine } = this.#replica;
     const quorum = majority(machine.membership().voters.length);
     const peers = this.#healthOf(this.#usableVoters(otherVoters));
     const peerDelays = peers.map((peer) => peer.delays);
@@ -336,9 +328,9 @@ export class HealthMonitor {
 
   /** Puts the judges' verdicts into effect, if peers that are better off can form a quorum without this member. */
   #applyVerdicts(own: Delays, peers: readonly PeerHealth[], quorum: number): void {
-    const { avoidImpaired, electionMs } = this.#context.config;
+    const { avoidImpaired, electionMs } = this.#replica.config;
     const verdict = this.#healthJudge.impairment;
-    const mayBeAvoided = avoidImpaired && !this.#context.isLearner() && peers.length >= quorum;
+    const mayBeAvoided = avoidImpaired && !this.#replica.isLearner() && peers.length >= quorum;
     const hasHealthyQuorum = peers.filter(({ isImpaired }) => !isImpaired).length >= quorum;
     // Even impaired peers are the better choice if the cause is this member's disk, which is then much slower than theirs, or if
     // the delay has recently exceeded an election timeout.
@@ -357,9 +349,9 @@ export class HealthMonitor {
    * peers' disks must be fast enough for an election, because peers as slow as this member could never finish one.
    */
   #isOutrunBy(otherVoters: readonly Link[], quorum: number, nowMs: number): boolean {
-    const { config, wal } = this.#context;
+    const { config, wal } = this.#replica;
     if (nowMs - (wal.writeBeganMs ?? nowMs) < config.electionMs) return false;
-    const { commit, persisted } = this.#context.raftStatus();
+    const { commit, persisted } = this.#replica.raftStatus();
     const isFast = ({ peer }: Link): boolean =>
       (this.#receivedReports.get(peer)?.delays.disk ?? 0) < config.electionMs / 2;
     // The commit index can be ahead of this leader's disk only if a quorum has written the entries without it.
@@ -376,7 +368,7 @@ export class HealthMonitor {
     // After a late heartbeat, the other delays are outdated, because the event loop has not yet handled what happened meanwhile.
     if (lateMs > this.#healthJudge.harmlessMs) return { ...NO_DELAYS, process: lateMs };
     const roundTrips = otherVoters.map((link) => this.#roundTripOf(link, nowMs));
-    const leaderAt = otherVoters.findIndex(({ peer }) => peer === this.#context.leader());
+    const leaderAt = otherVoters.findIndex(({ peer }) => peer === this.#replica.leader());
     return {
       process: lateMs,
       disk: Math.max(this.#writeDelayMs(nowMs), this.#readProbe.delayMs(nowMs)),
@@ -385,12 +377,12 @@ export class HealthMonitor {
         peersNeeded <= 0
           ? 0
           : (roundTrips.toSorted((a, b) => a - b)[peersNeeded - 1] ?? ENDLESS_MS),
-      leaderLink: this.#context.isLeader() ? 0 : (roundTrips[leaderAt] ?? ENDLESS_MS),
+      leaderLink: this.#replica.isLeader() ? 0 : (roundTrips[leaderAt] ?? ENDLESS_MS),
     };
   }
 
   #writeDelayMs(nowMs: number): number {
-    const { stats, wal } = this.#context;
+    const { stats, wal } = this.#replica;
     return Math.max(stats.slowLogWrites.lastMs, nowMs - (wal.writeBeganMs ?? nowMs));
   }
 
@@ -402,7 +394,7 @@ export class HealthMonitor {
     // The load explains slow links if they carry many bytes, or if this member leads and the previous leader's were slow too.
     const areLinksBusy =
       this.#linkLoad.isBusy(nowMs) ||
-      (this.#context.isLeader() && this.#linkLoad.isInherited(nowMs));
+      (this.#replica.isLeader() && this.#linkLoad.isInherited(nowMs));
     return {
       ...delays,
       // A busy event loop learns late that a read has ended, so the read counts only for the time in which the loop was idle.
@@ -418,8 +410,8 @@ export class HealthMonitor {
    */
   #noteSlowLeader({ network }: Delays, nowMs: number): void {
     const { harmlessMs } = this.#healthJudge;
-    const isLeader = this.#context.isLeader();
-    const leader = this.#receivedReports.get(this.#context.leader());
+    const isLeader = this.#replica.isLeader();
+    const leader = this.#receivedReports.get(this.#replica.leader());
     // Only an echo that came late counts. A leader that has fallen silent says nothing about the load.
     const isSlow = isLeader
       ? network > harmlessMs
@@ -449,7 +441,7 @@ export class HealthMonitor {
     );
     const recentReport = (peer: MemberId): ReceivedReport | null => {
       const received = this.#receivedReports.get(peer);
-      return received !== undefined && newestMs - received.atMs < this.#context.config.electionMs
+      return received !== undefined && newestMs - received.atMs < this.#replica.config.electionMs
         ? received
         : null;
     };
@@ -465,10 +457,10 @@ export class HealthMonitor {
    * still votes, and this member may be the reason why it is behind.
    */
   #usableVoters(otherVoters: readonly Link[]): Link[] {
-    const { machine, states } = this.#context;
+    const { machine } = this.#replica;
     return otherVoters.filter(
       ({ peer, isGone }) =>
-        !isGone && !machine.alarms.isCorrupt(peer) && MEMBER_STATES[states.of(peer)].votes,
+        !isGone && !machine.alarms.isCorrupt(peer) && MEMBER_STATES[this.#states().of(peer)].votes,
     );
   }
 
@@ -476,14 +468,14 @@ export class HealthMonitor {
    * Times the disk with an empty write to the WAL. Otherwise an idle member would keep judging its disk by its last slow write.
    */
   #probeWrites(): void {
-    const { wal } = this.#context;
+    const { wal } = this.#replica;
     if (wal.writeBeganMs === null && wal.queued === 0 && !wal.full) wal.append([], null, () => {});
   }
 
   #setImpairment(impairment: Impairment | null, own: Delays): void {
     if (impairment === this.#impairment) return;
     this.#impairment = impairment;
-    const { logger } = this.#context;
+    const { logger } = this.#replica;
     if (impairment === null) return logger.info({}, "this member is no longer impaired");
     const fields = { cause: impairment, delayMs: Math.round(own[impairment]) };
     logger.warn(fields, describeImpairment(impairment));
@@ -492,7 +484,7 @@ export class HealthMonitor {
   #measureTraffic(links: readonly Link[], nowMs: number): void {
     if (nowMs - this.#trafficMeasuredAtMs < this.#dueAfterMs) return;
     this.#trafficMeasuredAtMs = nowMs;
-    const { peerBytesReceived } = this.#context.stats;
+    const { peerBytesReceived } = this.#replica.stats;
     const bytesOf = ({ peer, bytesSent }: Link): [MemberId, number] => [
       peer,
       bytesSent + (peerBytesReceived.get(peer) ?? 0),
@@ -505,12 +497,12 @@ export class HealthMonitor {
    * for a Raft message that can carry it.
    */
   #sendReports(links: readonly Link[], nowMs: number): void {
-    const context = this.#context;
+    const replica = this.#replica;
     for (const link of links) {
-      const hasRaftTraffic = context.isLeader() || link.peer === context.leader();
+      const hasRaftTraffic = replica.isLeader() || link.peer === replica.leader();
       // A Raft message can carry the report after `#dueAfterMs` (see `reportFor`). Waiting longer here lets that happen first.
       const afterMs = hasRaftTraffic
-        ? this.#intervalMs + context.config.heartbeatMs / 4
+        ? this.#intervalMs + replica.config.heartbeatMs / 4
         : this.#dueAfterMs;
       const health = link.isActive ? this.#takeReport(link.peer, nowMs, afterMs) : null;
       if (health !== null) link.sendNews(encodePeerMessages(peerMessages({ health })));
@@ -540,10 +532,10 @@ export class HealthMonitor {
       networkMs: longestRecentMs("network"),
       leaderLinkMs: longestRecentMs("leaderLink"),
       isImpaired: this.#healthJudge.impairment !== null,
-      leader: this.#context.leader(),
-      state: this.#context.states.own,
+      leader: this.#replica.leader(),
+      state: this.#states().own,
       takesTokenFacts: true,
-      applyLagMs: Math.ceil(this.#context.loop.applyLagMs(nowMs)),
+      applyLagMs: Math.ceil(this.#replica.loop.applyLagMs(nowMs)),
       sentMs: Math.ceil(nowMs),
       echoMs: received?.report.sentMs ?? 0,
       heldMs: Math.round(nowMs - (received?.atMs ?? nowMs)),
@@ -552,11 +544,11 @@ export class HealthMonitor {
 
   async #maybeTransfer(nowMs: number): Promise<void> {
     if (nowMs < this.#transferAtMs) return;
-    const { electionMs } = this.#context.config;
+    const { electionMs } = this.#replica.config;
     this.#transferAtMs = nowMs + TRANSFER_PAUSE_ELECTIONS * electionMs;
     // If the transfer takes an election timeout, try to force it.
     const timer = setTimeout(() => this.#maybeForceTransfer(), electionMs);
-    const wasTried = await transferLeadershipAway(this.#context);
+    const wasTried = await transferLeadershipAway(this.#replica, this.#states());
     // The pause applies only after an attempt.
     if (!wasTried) this.#transferAtMs = nowMs;
     clearTimeout(timer);
@@ -568,8 +560,8 @@ export class HealthMonitor {
    * another voter has received more entries, the target loses, and an ordinary election follows.
    */
   #maybeForceTransfer(): void {
-    const { identity, logger, peers } = this.#context;
-    const { transferTarget: to, term } = this.#context.raftStatus();
+    const { identity, logger, peers } = this.#replica;
+    const { transferTarget: to, term } = this.#replica.raftStatus();
     if (to === null || this.#impairment !== "network") return;
     logger.info({ to }, "asking a peer to take over leadership before it has all entries");
     // If the call fails, the transfer goes on as before.

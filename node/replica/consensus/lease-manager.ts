@@ -17,15 +17,11 @@ import { toError } from "../../../src/api/api-errors.ts";
 import { encodeLeaseCheckpoint } from "../../../src/api/gen/command.ts";
 import { FOLLOW_ERRORS } from "../../../src/api/follow-errors.ts";
 import { encodeLeaseRevokeRequest } from "../../../src/api/gen/lease.ts";
-import type { Logger } from "../../../src/base/ports.ts";
 import type { Renewer } from "../../../src/lease/lessor.ts";
 import type { Time } from "../../../src/process/time.ts";
 import { CommandField } from "../../../src/state-machine/command.ts";
-import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
-import type { RaftLoop } from "./raft-loop.ts";
-import type { MemberStats } from "../../base/stats/stats.ts";
-import type { RequestIds } from "./request-ids.ts";
 import { linearize, proposeAsLeader } from "./propose.ts";
+import type { Replica } from "./replica.ts";
 
 /**
  * `notLeader`: the leader must renew the lease. `lost`: leadership could not be confirmed, so the client should retry. `denied`:
@@ -42,14 +38,6 @@ export const DENIED_TTL = -1;
 
 type PermissionCheck = (id: bigint) => boolean;
 
-export interface LeaseManagerContext {
-  readonly logger: Logger;
-  readonly loop: RaftLoop;
-  readonly machine: StateMachine;
-  readonly requestIds: RequestIds;
-  readonly stats: Pick<MemberStats, "requests">;
-}
-
 type Clocks = Pick<Time, "now" | "wall">;
 
 /** How long a renewal of an expired lease waits before it looks again whether the lease has been revoked. */
@@ -65,7 +53,7 @@ const RENEW_ATTEMPTS = 100;
 const CONFIRMED_ELECTIONS = 1 / 20;
 
 export class LeaseManager {
-  readonly #context: LeaseManagerContext;
+  readonly #replica: Replica;
   readonly #clock: Clocks;
   readonly #electionMs: number;
   /** When this member last ticked, was asked for a renewal, or was elected. A long time since then is a stall. */
@@ -83,9 +71,9 @@ export class LeaseManager {
   expiredCount = 0;
   renewedCount = 0;
 
-  constructor(context: LeaseManagerContext, electionMs: number, clock: Clocks) {
+  constructor(replica: Replica, electionMs: number, clock: Clocks) {
     this.#clock = clock;
-    this.#context = context;
+    this.#replica = replica;
     this.#electionMs = electionMs;
     this.#lastActiveMs = clock.now();
   }
@@ -99,7 +87,7 @@ export class LeaseManager {
     this.#lastActiveMs = now;
     this.#stallConfirmation = null;
     this.#isFrozen = false;
-    const { following, lessor } = this.#context.machine;
+    const { following, lessor } = this.#replica.machine;
     if (!following.isActive) lessor.promote(now, this.#electionMs);
   }
 
@@ -107,12 +95,12 @@ export class LeaseManager {
   onLeadershipLost(): void {
     this.#stallConfirmation = null;
     this.#waitingRenewals.clear();
-    this.#context.machine.lessor.demote();
+    this.#replica.machine.lessor.demote();
   }
 
   /** Revokes the expired leases, and proposes the checkpoints that are due. */
   tick(): void {
-    const { alarms, lessor } = this.#context.machine;
+    const { alarms, lessor } = this.#replica.machine;
     const now = this.#clock.now();
     this.#confirmIfStalled(now);
     lessor.continuePromotion();
@@ -146,7 +134,7 @@ export class LeaseManager {
   ): Renewal | Promise<Renewal> {
     const now = this.#clock.now();
     this.#confirmIfStalled(now);
-    const { loop, machine } = this.#context;
+    const { loop, machine } = this.#replica;
     if (!machine.lessor.isPrimary) return { kind: "notLeader" };
     // The confirmation must be recent by both clocks. A wall clock that was set back makes it count as old too.
     const wallAgeMs = Math.abs(this.#clock.wall() - this.#renewalConfirmedAtUnixMs);
@@ -163,19 +151,19 @@ export class LeaseManager {
 
   /** Throws if this cluster is frozen, because the cluster that takes over may manage the leases by now. */
   #assertNotFrozen(): void {
-    if (this.#context.machine.alarms.isFrozen) throw toError(FOLLOW_ERRORS.frozen);
+    if (this.#replica.machine.alarms.isFrozen) throw toError(FOLLOW_ERRORS.frozen);
   }
 
   /** Detects a stall, and then asks a quorum to confirm this leader. */
   #confirmIfStalled(now: number): void {
     const gapMs = now - this.#lastActiveMs;
     this.#lastActiveMs = now;
-    if (gapMs <= this.#electionMs / 2 || !this.#context.machine.lessor.isPrimary) return;
-    this.#context.logger.warn(
+    if (gapMs <= this.#electionMs / 2 || !this.#replica.machine.lessor.isPrimary) return;
+    this.#replica.logger.warn(
       { gapMs: Math.round(gapMs) },
       "event loop was blocked; confirming leadership",
     );
-    const confirming = linearize(this.#context);
+    const confirming = linearize(this.#replica);
     const stopWaiting = (): void => {
       if (this.#stallConfirmation === confirming) this.#stallConfirmation = null;
     };
@@ -189,7 +177,7 @@ export class LeaseManager {
     const askedAtUnixMs = this.#clock.wall();
     const waiting = { id };
     this.#waitingRenewals.add(waiting);
-    this.#context.machine.lessor.postpone(id, askedAtMs);
+    this.#replica.machine.lessor.postpone(id, askedAtMs);
     const mayRenew = await this.#confirmFor(id);
     this.#waitingRenewals.delete(waiting);
     if (!mayRenew) return { kind: "lost" };
@@ -197,7 +185,7 @@ export class LeaseManager {
     if (askedAtMs >= this.#renewalConfirmedAtMs) this.#renewalConfirmedAtUnixMs = askedAtUnixMs;
     this.#renewalConfirmedAtMs = Math.max(this.#renewalConfirmedAtMs, askedAtMs);
     this.#assertNotFrozen();
-    const { lessor } = this.#context.machine;
+    const { lessor } = this.#replica.machine;
     for (let attempt = 0; attempt < RENEW_ATTEMPTS; attempt++) {
       if (isStillAllowed?.(id) === false) return { kind: "denied" };
       const outcome = lessor.renew(id, this.#clock.now());
@@ -227,7 +215,7 @@ export class LeaseManager {
    * read index is applied, because all later entries were committed after the renewal arrived. False means no confirmation.
    */
   #confirmFor(id: bigint): Promise<boolean> {
-    const { loop } = this.#context;
+    const { loop } = this.#replica;
     return new Promise((resolve) => {
       const renewal = { id, onUnblocked: () => resolve(true) };
       loop.linearize({
@@ -244,7 +232,7 @@ export class LeaseManager {
   }
 
   #revokeExpired(): void {
-    const { machine } = this.#context;
+    const { machine } = this.#replica;
     if (this.#stallConfirmation !== null) return;
     for (const id of machine.lessor.takeDueRevokes(this.#clock.now())) this.#revoke(id);
   }
@@ -255,9 +243,9 @@ export class LeaseManager {
   #revoke(id: bigint): void {
     this.expiredCount++;
     const body = Buffer.from(encodeLeaseRevokeRequest({ id }));
-    proposeAsLeader(this.#context, CommandField.leaseRevoke, body).then(
+    proposeAsLeader(this.#replica, CommandField.leaseRevoke, body).then(
       () => this.#revokeExpired(),
-      () => this.#context.machine.lessor.revokeFailed(id),
+      () => this.#replica.machine.lessor.revokeFailed(id),
     );
   }
 
@@ -267,7 +255,7 @@ export class LeaseManager {
   ): Promise<boolean> {
     const body = Buffer.from(encodeLeaseCheckpoint({ leases }));
     try {
-      const reply = await proposeAsLeader(this.#context, CommandField.leaseCheckpoint, body);
+      const reply = await proposeAsLeader(this.#replica, CommandField.leaseCheckpoint, body);
       return reply.kind !== "error";
     } catch {
       return false; // retried at the next checkpoint interval

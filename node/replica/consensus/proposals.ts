@@ -86,6 +86,11 @@ const TURN_COST_MAX = 2 * 1024 * 1024;
 /** The queue of held proposals counts as moving for this long after one was submitted. */
 const MOVING_MS = 1_000;
 
+/** With more committed entries waiting to be applied, clients' proposals wait. */
+const APPLY_BACKLOG_MAX = 5_000;
+/** Light clients may write until the store's buffer has this multiple of its limit, so that they do not wait for an import. */
+const LIGHT_STORE_FILL = 1.5;
+
 /** More members than any cluster has. */
 const SENDERS_MAX = 16;
 
@@ -98,7 +103,13 @@ export function uncommittedBytesMaxOf(budgetBytes: number, requestBytesMax: numb
 }
 
 /** Whose proposals may be submitted besides the member's own. */
-export type Admitted = "allClients" | "lightClients" | "noClients";
+export type TurnsFor = "allClients" | "lightClients" | "noClients";
+
+/** Clients' proposals have to wait while applying or storing committed entries takes too long. See `LoopOptions.storeFill`. */
+export function turnsFor(applyBacklog: number, storeFill: number): TurnsFor {
+  if (applyBacklog > APPLY_BACKLOG_MAX || storeFill >= LIGHT_STORE_FILL) return "noClients";
+  return storeFill >= 1 ? "lightClients" : "allClients";
+}
 
 export class Proposals {
   readonly window: WriteWindow = new WriteWindow();
@@ -146,13 +157,13 @@ export class Proposals {
   }
 
   /** Whether a client's held proposal can be submitted now. The Raft loop then schedules a cycle. */
-  isDue(admitted: Admitted): boolean {
-    if (admitted === "noClients" || this.#wasRejected) return false;
+  isDue(allowed: TurnsFor): boolean {
+    if (allowed === "noClients" || this.#wasRejected) return false;
     const [again] = this.#heldAgain;
-    if (again !== undefined) return admitted === "allClients" && this.#fitsBudget(again);
+    if (again !== undefined) return allowed === "allClients" && this.#fitsBudget(again);
     if (this.#arrived.length > 0) return true;
     if (this.#turns.size === 0) return false;
-    const isNextDue = admitted === "allClients" && this.#fitsWindow(this.#turns.peek());
+    const isNextDue = allowed === "allClients" && this.#fitsWindow(this.#turns.peek());
     return isNextDue || this.#fitsAsLight(this.#turns.peekLight(LIGHT_COST));
   }
 
@@ -178,22 +189,22 @@ export class Proposals {
   }
 
   /**
-   * Returns the proposals to submit now, and marks them as submitted: all of the member's own, and as many of the `admitted`
+   * Returns the proposals to submit now, and marks them as submitted: all of the member's own, and as many of the `allowed`
    * clients' as fit in flight.
    *
    * An abandoned proposal fails instead of being submitted. `ProposalFailure` has no value for that, so the member's own proposal
    * gets "leaderChanged", and a client's gets "timedOut".
    */
-  takeUnsent(now: number, admitted: Admitted, term: number): readonly Proposal[] {
+  takeUnsent(now: number, allowed: TurnsFor, term: number): readonly Proposal[] {
     const taken: Proposal[] = [];
     this.#term = term;
     this.#wasRejected = false;
     this.window.maybeEndPause(now);
     this.#takeOwn(now, taken);
     const ownCount = taken.length;
-    if (admitted === "allClients" && this.#heldAgain.length > 0) this.#takeHeldAgain(now, taken);
-    if (admitted === "noClients" || this.#heldAgain.length > 0) this.#queueArrived(0);
-    else this.#takeInTurn(now, admitted, taken);
+    if (allowed === "allClients" && this.#heldAgain.length > 0) this.#takeHeldAgain(now, taken);
+    if (allowed === "noClients" || this.#heldAgain.length > 0) this.#queueArrived(0);
+    else this.#takeInTurn(now, allowed, taken);
     if (taken.length > ownCount) this.#clientsSubmittedAtMs = now;
     return taken;
   }
@@ -218,16 +229,16 @@ export class Proposals {
     this.#heldAgain = this.#heldAgain.slice(count);
   }
 
-  #takeInTurn(now: number, admitted: Admitted, taken: Proposal[]): void {
+  #takeInTurn(now: number, allowed: TurnsFor, taken: Proposal[]): void {
     const [arrived, turns] = [this.#arrived, this.#turns];
     let count = 0;
-    if (admitted === "allClients" && turns.size === 0)
+    if (allowed === "allClients" && turns.size === 0)
       while (this.#fitsWindow(arrived[count]))
         this.#takeOfClient(arrived[count++] as Waiting, now, taken);
     this.#queueArrived(count);
     if (turns.size === 0) return;
     if (turns.clientCount > 1) this.window.onShared();
-    if (admitted === "allClients") {
+    if (allowed === "allClients") {
       while (this.#fitsWindow(turns.peek()))
         this.#takeOfClient(turns.shift() as Waiting, now, taken);
       const next = turns.peek();

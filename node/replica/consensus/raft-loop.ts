@@ -26,7 +26,7 @@ import type {
 import type { Reply } from "../../../src/state-machine/reply.ts";
 import { ApplyTimer } from "./apply-timer.ts";
 import type { LoopStateMachine, LoopOptions } from "./loop-options.ts";
-import { type Admitted, Proposals, type Proposal } from "./proposals.ts";
+import { type Proposal, Proposals, type TurnsFor, turnsFor } from "./proposals.ts";
 import { LinearizableReads, type ReadWaiter } from "./linearizable-reads.ts";
 import { RenewalBlockers } from "./renewal-blockers.ts";
 import { Timeline } from "../../base/stats/log-timeline.ts";
@@ -35,10 +35,6 @@ import { Timeline } from "../../base/stats/log-timeline.ts";
 const CYCLE_APPLY_MS = 8;
 /** The same while the member lags (`APPLY_LAG_MS`), because all its writes and linearizable reads then wait for applying. */
 const LAGGING_CYCLE_APPLY_MS = 24;
-/** With more committed entries waiting to be applied, clients' proposals wait. */
-const APPLY_BACKLOG_MAX = 5_000;
-/** Light clients may write until the store's buffer has this multiple of its limit, so that they do not wait for an import. */
-const LIGHT_STORE_FILL = 1.5;
 /**
  * A cycle also ends after it has applied this many bytes of entries. Clients then get their replies, and prepare their next large
  * writes while the remaining entries are applied. Flushing the replies within the cycle would not work, because a TLS socket
@@ -174,7 +170,7 @@ export class RaftLoop {
   /** Schedules a cycle if a client's proposal that was held back, for lack of a leader or of room, can be submitted now. */
   #maybeScheduleHeld(): void {
     if (this.#softState.leader === NO_MEMBER) return;
-    if (this.proposals.isDue(this.#admitted())) this.schedule();
+    if (this.proposals.isDue(this.#turnsFor())) this.schedule();
   }
 
   /**
@@ -314,7 +310,7 @@ export class RaftLoop {
   /** Submits all waiting proposals in one step, and all waiting reads as one read request. */
   #submit(now: number): void {
     if (this.#softState.leader === NO_MEMBER) return; // held until there is a leader
-    const entries = this.proposals.takeUnsent(now, this.#admitted(), this.#raft.term);
+    const entries = this.proposals.takeUnsent(now, this.#turnsFor(), this.#raft.term);
     if (entries.length > 0) {
       this.#options.stats.proposalsPerCycle.observe(entries.length);
       const outcome = this.#raft.step({ kind: "propose", entries });
@@ -325,12 +321,8 @@ export class RaftLoop {
       this.reads.hold(request);
   }
 
-  /** Clients' proposals have to wait while applying or storing committed entries takes too long. */
-  #admitted(): Admitted {
-    const { storeFill } = this.#options;
-    if (this.applyBacklog > APPLY_BACKLOG_MAX || storeFill() >= LIGHT_STORE_FILL)
-      return "noClients";
-    return storeFill() >= 1 ? "lightClients" : "allClients";
+  #turnsFor(): TurnsFor {
+    return turnsFor(this.applyBacklog, this.#options.storeFill());
   }
 
   /** Handles Raft's output and applies committed entries, until nothing is left to do or this cycle has applied enough. */

@@ -5,10 +5,10 @@ import type { Replica } from "./replica.ts";
 
 /** Raises an alarm through the log, so that all members reject writes from the same entry on. */
 export async function raiseAlarm(
-  context: Replica,
+  replica: Replica,
   alarm: number,
-  memberId: bigint = context.identity.memberId,
+  memberId: bigint = replica.identity.memberId,
 ): Promise<void> {
   const request = alarmRequest({ action: AlarmAction.activate, memberId, alarm });
-  await proposeInternal(context, CommandField.alarm, Buffer.from(encodeAlarmRequest(request)));
+  await proposeInternal(replica, CommandField.alarm, Buffer.from(encodeAlarmRequest(request)));
 }

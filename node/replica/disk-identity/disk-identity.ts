@@ -44,8 +44,9 @@ import {
   type Verdict,
 } from "./forgotten.ts";
 import { KnownPeer, RUNNING_MS } from "./known-peer.ts";
-import { OwnStanding, type StandingContext } from "./own-standing.ts";
-import { type DiskAtStart, RunRecords, type RunRecordsContext } from "./run-records.ts";
+import { OwnStanding } from "./own-standing.ts";
+import { type DiskAtStart, RunRecords } from "./run-records.ts";
+import type { Replica } from "../consensus/replica.ts";
 
 /**
  * A member's ID is contested while a peer is connected to another process with that ID. The member exits if that lasts this
@@ -55,10 +56,8 @@ const CONTESTED_MS_MAX = 10_000;
 /** The time limit for asking a peer for its member list. */
 const DESCRIBE_MS = 2_000;
 
-export type DiskIdentityContext = StandingContext & RunRecordsContext;
-
 export class DiskIdentity {
-  readonly #context: DiskIdentityContext;
+  readonly #replica: Replica;
   readonly #dial: PeerDialer;
   readonly #onFatal: (error: unknown) => void;
   readonly #runRecords: RunRecords;
@@ -70,16 +69,16 @@ export class DiskIdentity {
   #startedAtMs: number | null = null;
 
   constructor(
-    context: DiskIdentityContext,
+    replica: Replica,
     diskAtStart: DiskAtStart,
     dial: PeerDialer,
     onFatal: (error: unknown) => void,
   ) {
-    this.#context = context;
+    this.#replica = replica;
     this.#dial = dial;
     this.#onFatal = onFatal;
-    this.#runRecords = new RunRecords(context, diskAtStart);
-    this.#own = new OwnStanding(context, this.#runRecords, diskAtStart);
+    this.#runRecords = new RunRecords(replica, diskAtStart);
+    this.#own = new OwnStanding(replica, this.#runRecords, diskAtStart);
     this.#isBlank = diskAtStart.isBlank;
     this.#updateOwnStanding();
   }
@@ -117,7 +116,7 @@ export class DiskIdentity {
     const { isRunning, runId, suspension } = this.#peer(id);
     const sighting = this.#runRecords.sightingOf(id);
     const isPeerSuspended = suspension !== 0n;
-    const index = isPeerSuspended ? this.#context.loop.reinstatementOf(id) : null;
+    const index = isPeerSuspended ? this.#replica.loop.reinstatementOf(id) : null;
     return {
       standing: this.#standing(),
       sighting,
@@ -141,7 +140,7 @@ export class DiskIdentity {
     if (verdict?.kinship === "different") return;
     // A peer without a sighting may still know from its member list that this member has run before.
     if (sighting === null)
-      this.#maybeAskForMembers(peer, this.#context.machine.members.get(from)?.peerUrls ?? peerUrls);
+      this.#maybeAskForMembers(peer, this.#replica.machine.members.get(from)?.peerUrls ?? peerUrls);
     if (reinstatement !== null)
       this.#own.onReinstatement(reinstatement.suspension, reinstatement.index);
     this.#checkContested(peer, theirs);
@@ -201,7 +200,7 @@ export class DiskIdentity {
   onContradiction(peer: MemberId, contradiction: Contradiction): void {
     if (contradiction !== "impossible") this.#step({ kind: "contradiction", found: contradiction });
     else
-      this.#context.logger.warn({ peer }, "dropped a message that contradicts this member's log");
+      this.#replica.logger.warn({ peer }, "dropped a message that contradicts this member's log");
   }
 
   /** Called once the links are open. */
@@ -215,7 +214,7 @@ export class DiskIdentity {
     this.#isBlank = false;
     this.#updateOwnStanding();
     // Followers compare the new leadership with their histories before they get its first entry.
-    if (leader === this.#context.identity.memberId) this.#context.links.announce();
+    if (leader === this.#replica.identity.memberId) this.#replica.links.announce();
   }
 
   /** Resolves once everything that was seen is saved. */
@@ -242,7 +241,7 @@ export class DiskIdentity {
 
   /** If this member leads and the peer's suspension may end, sends handshakes that say so, once for each suspension. */
   #maybeAnnounceReinstatement(id: bigint, peer: KnownPeer): void {
-    const { links, loop } = this.#context;
+    const { links, loop } = this.#replica;
     const isAnnounced = peer.lastEndedSuspension === peer.suspension;
     if (isAnnounced || loop.reinstatementOf(id as MemberId) === null) return;
     peer.lastEndedSuspension = peer.suspension;
@@ -278,7 +277,7 @@ export class DiskIdentity {
   }
 
   #carryOut(effect: DiskIdentityEffect): void {
-    const { links, logger } = this.#context;
+    const { links, logger } = this.#replica;
     switch (effect.kind) {
       case "announce":
         return links.announce();
@@ -294,14 +293,14 @@ export class DiskIdentity {
 
   #onAccusation(theirs: Handshake, seen: Sighting, { kinship }: Verdict): void {
     const own = this.#standing();
-    const self = this.#context.identity.memberId;
+    const self = this.#replica.identity.memberId;
     const { knowsThisRun } = this.#peer(theirs.from);
     const { hasServed } = this.#own;
     this.#step({ kind: "accusation", own, theirs, seen, kinship, self, hasServed, knowsThisRun });
   }
 
   #suspend(seen: Sighting | null): void {
-    if (this.#own.suspend(seen)) this.#context.links.announce();
+    if (this.#own.suspend(seen)) this.#replica.links.announce();
   }
 
   /** Records whether the peer must stay apart. If it must, or had to until now, checks again whether this member is kept out. */
@@ -313,7 +312,7 @@ export class DiskIdentity {
       kind: "histories",
       own: this.#standing(),
       apart: [...this.#peers.values()].flatMap((each) => each.conflictingHandshake ?? []),
-      isRemoved: (id) => this.#context.machine.members.isRemoved(id),
+      isRemoved: (id) => this.#replica.machine.members.isRemoved(id),
     });
   }
 
@@ -325,7 +324,7 @@ export class DiskIdentity {
     const firstMs = peer.contested?.firstMs ?? nowMs;
     peer.contested = isSightedRunAlive && !isThisRun ? { firstMs, lastMs: nowMs } : null;
     if (peer.contested !== null && nowMs - firstMs > CONTESTED_MS_MAX)
-      this.#onFatal(duplicateMemberError(this.#context.identity.memberId));
+      this.#onFatal(duplicateMemberError(this.#replica.identity.memberId));
   }
 
   /** Returns why this member rejects the handshake, or an empty string if it accepts the handshake. */
@@ -335,7 +334,7 @@ export class DiskIdentity {
     const name = `member ${from.toString(16)}`;
     if (peer.isDuplicatedBy(standing)) return duplicateMemberError(from).message;
     if (peer.conflictingHandshake !== null)
-      return `${name} has another history than member ${this.#context.identity.memberId.toString(16)}`;
+      return `${name} has another history than member ${this.#replica.identity.memberId.toString(16)}`;
     const seen = this.#runRecords.sightingOf(from);
     // A peer that has forgotten data is accepted only once it reports its suspension. A delayed handshake from before a known
     // suspension is rejected for the same reason.
@@ -351,7 +350,7 @@ export class DiskIdentity {
    * the peer can still return with the disk that it used last.
    */
   #hear(theirs: Handshake, stream: object): void {
-    const { loop } = this.#context;
+    const { loop } = this.#replica;
     const from = theirs.from as MemberId;
     const peer = this.#peer(from);
     const { suspension: previousSuspension, runId: previousRunId } = peer;
@@ -388,7 +387,7 @@ export class DiskIdentity {
   #maybeMarkVerified(): void {
     if (hasMetPeers(this.#state) || this.#startedAtMs === null) return;
     if ([...this.#peers.values()].some(({ contested }) => contested !== null)) return;
-    const { config, links } = this.#context;
+    const { config, links } = this.#replica;
     const peers = links.all().map(({ peer }) => this.#peer(peer));
     const hasWaitedLongEnough = performance.now() - this.#startedAtMs >= config.electionMs;
     const isAwaited = ({ isTried, memberListRequest }: KnownPeer): boolean =>
@@ -403,7 +402,7 @@ export class DiskIdentity {
    */
   #maybeAskForMembers(peer: KnownPeer, [url]: readonly string[]): void {
     if (!this.#isBlank || peer.memberListRequest !== "no" || url === undefined) return;
-    const { memberId } = this.#context.identity;
+    const { memberId } = this.#replica.identity;
     peer.memberListRequest = "pending";
     const askingPeer = describePeer(this.#dial, url, DESCRIBE_MS).then(
       ({ members }) =>

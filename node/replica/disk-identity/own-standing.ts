@@ -14,20 +14,13 @@ import { SUSPENDED } from "../../../src/api/boot.ts";
 import type { Sighting, Standing } from "../../../src/api/gen/peer.ts";
 import type { RaftStatus } from "../../../src/raft/status.ts";
 import { type Index, NO_MEMBER } from "../../../src/raft/types.ts";
-import type { Wal } from "../../../src/wal/wal.ts";
 import type { Replica } from "../consensus/replica.ts";
-import type { Links } from "../peer/links.ts";
 import { randomId } from "../../base/runtime/random.ts";
 import { buildHistory, completeHistory, type History } from "./history.ts";
 import type { DiskAtStart, RunRecords } from "./run-records.ts";
 
-export interface StandingContext extends Replica {
-  readonly links: Links;
-  readonly wal: Wal;
-}
-
 export class OwnStanding {
-  readonly #context: StandingContext;
+  readonly #replica: Replica;
   /** Saves the runs, the suspension, and the leader's history on disk. */
   readonly #runRecords: RunRecords;
   /** Tells this process from other leaders of the same term. A process leads a term at most once, so one ID serves for all. */
@@ -49,8 +42,8 @@ export class OwnStanding {
   #hasServed = false;
 
   /** `onDisk` is what the member read from its disk when it started. */
-  constructor(context: StandingContext, runRecords: RunRecords, onDisk: DiskAtStart) {
-    this.#context = context;
+  constructor(replica: Replica, runRecords: RunRecords, onDisk: DiskAtStart) {
+    this.#replica = replica;
     this.#runRecords = runRecords;
     this.#history = onDisk.seen.history;
     this.#durableTerm = onDisk.term;
@@ -74,8 +67,8 @@ export class OwnStanding {
    * members have reported, and all of them would seem to have forgotten data.
    */
   describe(isVerified: boolean): Standing {
-    const { config, identity, loop } = this.#context;
-    const { lastIndex, commit, membership, leader } = this.#context.raftStatus();
+    const { config, identity, loop } = this.#replica;
+    const { lastIndex, commit, membership, leader } = this.#replica.raftStatus();
     const { runs, settled, followed } = this.#runRecords;
     return {
       run: runs.count,
@@ -100,11 +93,11 @@ export class OwnStanding {
    * peer has sent.
    */
   update(historyOf: (peer: bigint) => History): void {
-    const status = this.#context.raftStatus();
+    const status = this.#replica.raftStatus();
     const { leader, term, commit } = status;
     this.#extendHistory(status, historyOf);
     if (leader === NO_MEMBER) return;
-    const hasCommittedInTerm = this.#context.loop.termAt(commit) === term;
+    const hasCommittedInTerm = this.#replica.loop.termAt(commit) === term;
     this.#hasServed ||= hasCommittedInTerm && !this.isSuspended;
     this.#maybeSaveLeaderHistory(status, hasCommittedInTerm, historyOf);
   }
@@ -131,7 +124,7 @@ export class OwnStanding {
     { role, leader, term, lastIndex }: RaftStatus,
     historyOf: (peer: bigint) => History,
   ): void {
-    const { loop } = this.#context;
+    const { loop } = this.#replica;
     const previousLeader = this.#lastLeader;
     if (leader !== NO_MEMBER) this.#lastLeader = leader;
     const last = this.#history.at(-1);
@@ -157,7 +150,7 @@ export class OwnStanding {
 
   /** Suspends this member, and returns whether the suspension is new. `sighting` is the peer's record that caused it, if any. */
   suspend(sighting: Sighting | null): boolean {
-    const { identity, logger, loop } = this.#context;
+    const { identity, logger, loop } = this.#replica;
     this.#runRecords.suspend(sighting?.run ?? 0);
     if (sighting !== null) this.#forgottenRuns.add(sighting.runId);
     if (this.isSuspended) return false;
@@ -176,7 +169,7 @@ export class OwnStanding {
   }
 
   tick(): void {
-    const { config, loop } = this.#context;
+    const { config, loop } = this.#replica;
     const { term } = loop.softState;
     if (config.fsync && term > this.#durableTerm)
       void loop.saved().then(() => (this.#durableTerm = term));
@@ -185,10 +178,10 @@ export class OwnStanding {
 
   /** Ends the suspension once the entry that the leader has named is applied and in the WAL. */
   #maybeReinstate(): void {
-    const { identity, links, logger, loop } = this.#context;
+    const { identity, links, logger, loop } = this.#replica;
     // If this member is the leader itself, its own Raft state names the entry.
     const index = (this.#reinstatementIndex ??= loop.reinstatementOf(identity.memberId));
-    if (index === null || Math.min(loop.applied, this.#context.wal.lastIndex()) < index) return;
+    if (index === null || Math.min(loop.applied, this.#replica.wal.lastIndex()) < index) return;
     const isSaved = this.#runRecords.reinstate();
     if (!isSaved) return; // the disk is full, and the next tick tries again
     for (const runId of this.#forgottenRuns) this.#runRecords.settleRun(runId);

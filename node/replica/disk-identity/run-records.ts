@@ -17,7 +17,6 @@ import { isDeepStrictEqual } from "node:util";
 import type { Sighting } from "../../../src/api/gen/peer.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import type { Replica } from "../consensus/replica.ts";
-import type { DataDir } from "../storage/data-dir.ts";
 import { type Runs, saveSeen, type Seen, skipRuns } from "./runs.ts";
 import { hasForgotten } from "./forgotten.ts";
 import type { History } from "./history.ts";
@@ -47,12 +46,8 @@ export interface DiskAtStart {
   readonly isBlank: boolean;
 }
 
-export interface RunRecordsContext extends Replica {
-  readonly dataDir: DataDir;
-}
-
 export class RunRecords {
-  readonly #context: RunRecordsContext;
+  readonly #replica: Replica;
   #runs: Runs;
   #seen: Seen;
   /** Matters only while the member is suspended. See `isSuspensionUnsaved`. */
@@ -62,14 +57,14 @@ export class RunRecords {
   #saveDue: "never" | "later" | "now" = "never";
   #saving: Promise<void> | null = null;
 
-  constructor(context: RunRecordsContext, { runs, seen, term, lastIndex }: DiskAtStart) {
-    this.#context = context;
+  constructor(replica: Replica, { runs, seen, term, lastIndex }: DiskAtStart) {
+    this.#replica = replica;
     this.#runs = runs;
     this.#seen = seen;
     const disk = { run: runs.count, runIds: runs.ids, term, lastIndex };
     // `reinstate` writes `RUNS` before `SEEN`. After a crash between the two, `SEEN` has a suspension that the disk has passed.
     const isStillSuspended = hasForgotten(disk, this.#suspension);
-    if (!isStillSuspended) seen.sightings.delete(context.identity.memberId);
+    if (!isStillSuspended) seen.sightings.delete(replica.identity.memberId);
     this.#areSuspensionAndHistorySaved = this.isSuspended;
   }
 
@@ -101,7 +96,7 @@ export class RunRecords {
   }
 
   get #suspension(): Sighting | null {
-    return this.sightingOf(this.#context.identity.memberId);
+    return this.sightingOf(this.#replica.identity.memberId);
   }
 
   sightingOf(member: bigint): Sighting | null {
@@ -128,7 +123,7 @@ export class RunRecords {
     if (isStoredEnough) return;
     const run = Math.max(highestUsedRun, stored?.run ?? 0) + SKIPPED_RUNS;
     this.#areSuspensionAndHistorySaved = false;
-    this.recordSighting(this.#context.identity.memberId, {
+    this.recordSighting(this.#replica.identity.memberId, {
       run,
       runId: NO_RUN_ID,
       term: 0,
@@ -142,7 +137,7 @@ export class RunRecords {
    * full disk.
    */
   reinstate(): boolean {
-    const { dataDir, identity } = this.#context;
+    const { dataDir, identity } = this.#replica;
     const pastSuspension = (this.#suspension?.run ?? this.#runs.count) + 1;
     const runs = skipRuns(dataDir, this.#runs, pastSuspension);
     const isSaved = runs !== this.#runs;
@@ -190,7 +185,7 @@ export class RunRecords {
   /** Saves `SEEN` if it has changed. If the write fails, the member keeps running, and only knows less after a restart. */
   #save(): void {
     if (this.#saving !== null || this.#saveDue === "never") return;
-    const { dataDir, identity, logger, machine } = this.#context;
+    const { dataDir, identity, logger, machine } = this.#replica;
     this.#saveDue = "never";
     this.#savedAtMs = performance.now();
     for (const peer of this.#seen.sightings.keys()) {

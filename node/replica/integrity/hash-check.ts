@@ -19,7 +19,6 @@ import type { HistoryHash } from "../../../src/mvcc/hash.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
 import { linearize } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
-import type { PeerCalls } from "../peer/calls.ts";
 import type { DiskIdentity } from "../disk-identity/disk-identity.ts";
 import type { Origin } from "../storage/origin.ts";
 
@@ -58,14 +57,14 @@ interface Answer {
 /** A hash of this member, and the origin of the store from which it came. */
 type OwnHash = HistoryHash & Pick<Origin, "isWitness" | "copyId">;
 
-export interface HashCheckContext extends Replica {
+export interface HashCheckContext {
+  readonly replica: Replica;
   readonly diskIdentity: DiskIdentity;
-  readonly origin: Origin;
-  readonly peers: PeerCalls;
 }
 
 export class HashCheck {
   readonly #context: HashCheckContext;
+  readonly #replica: Replica;
   readonly #onFatal: (error: unknown) => void;
   readonly #stop = new AbortController();
   /** The revision of the newest compaction for which all members had equal hashes; -1 before the first. */
@@ -75,6 +74,7 @@ export class HashCheck {
 
   constructor(context: HashCheckContext, onFatal: (error: unknown) => void) {
     this.#context = context;
+    this.#replica = context.replica;
     this.#onFatal = onFatal;
   }
 
@@ -89,7 +89,7 @@ export class HashCheck {
   /** Called when all members had the same hash at `revision`, and this member's came from `copyId`. */
   onAgreed(copyId: bigint, revision: number): void {
     try {
-      this.#context.origin.onAgreed(copyId, revision);
+      this.#replica.origin.onAgreed(copyId, revision);
     } catch (error) {
       this.#onFatal(error);
     }
@@ -106,7 +106,7 @@ export class HashCheck {
     let caughtUp: ReadonlySet<MemberId> | null = null;
     for (let round = 1; ; round++) {
       // All members begin at once, so that a compaction rarely comes between them, however long a hash takes.
-      const { revision, compactRevision } = this.#context.machine.store;
+      const { revision, compactRevision } = this.#replica.machine.store;
       const [own, answers] = await Promise.all([
         this.#localHash(),
         this.#askPeers({ revision, compactRevision }, HASH_MS_MAX, CATCH_UP_ATTEMPTS),
@@ -131,8 +131,8 @@ export class HashCheck {
    * differs from this member, whatever its hash is.
    */
   async #findAhead(answers: readonly Answer[]): Promise<readonly Answer[]> {
-    await linearize(this.#context);
-    const { revision, compactRevision } = this.#context.machine.store;
+    await linearize(this.#replica);
+    const { revision, compactRevision } = this.#replica.machine.store;
     return answers.filter(({ response }) => {
       const theirs = response.header?.revision ?? 0;
       return theirs > revision || response.compactRevision > compactRevision;
@@ -141,7 +141,7 @@ export class HashCheck {
 
   /** Returns the peers that have applied as much of the log as this member. */
   async #findCaughtUp(answers: readonly Answer[]): Promise<ReadonlySet<MemberId>> {
-    const { machine, peers } = this.#context;
+    const { machine, peers } = this.#replica;
     const { appliedIndex } = machine;
     const found = await Promise.all(
       answers.map(async ({ id }) => {
@@ -171,7 +171,7 @@ export class HashCheck {
       hash: -1 - keys.indexOf(keys[at] ?? ""),
       isWitness: response.witness,
     }));
-    const { machine } = this.#context;
+    const { machine } = this.#replica;
     const others = all.filter((answer) => !ahead.includes(answer) && caughtUp.has(answer.id));
     const { revision } = machine.store;
     const reason = `members ${formatIds(ahead.map(({ id }) => id))} have data beyond revision ${revision}, the newest committed one`;
@@ -188,8 +188,8 @@ export class HashCheck {
    * first compaction for which every member has the same hash, now or in an earlier call. Null if there is no difference.
    */
   async compactions(): Promise<Difference | null> {
-    const { isWitness, copyId } = this.#context.origin;
-    for (const hash of this.#context.machine.store.compactHashes.toReversed()) {
+    const { isWitness, copyId } = this.#replica.origin;
+    for (const hash of this.#replica.machine.store.compactHashes.toReversed()) {
       const own = { ...hash, isWitness, copyId };
       if (own.revision <= this.#newestEqualCompaction) return null;
       const answers = await this.#askPeers(own, HASH_MS_MAX);
@@ -197,7 +197,7 @@ export class HashCheck {
       if (difference !== null) return difference;
       // If a member has no comparable hash at this revision, try the compaction before it.
       const comparedCount = 1 + comparable(own, answers).length;
-      if (comparedCount < this.#context.machine.members.list().length) continue;
+      if (comparedCount < this.#replica.machine.members.list().length) continue;
       this.#newestEqualCompaction = own.revision;
       return null;
     }
@@ -205,8 +205,8 @@ export class HashCheck {
   }
 
   async #localHash(): Promise<OwnHash> {
-    const { isWitness, copyId } = this.#context.origin;
-    const outcome = await this.#context.machine.store.hash(
+    const { isWitness, copyId } = this.#replica.origin;
+    const outcome = await this.#replica.machine.store.hash(
       NEWEST_REVISION,
       AbortSignal.any([this.#stop.signal, AbortSignal.timeout(HASH_MS_MAX)]),
     );
@@ -217,7 +217,8 @@ export class HashCheck {
 
   /** Returns the peers' hashes at a revision. Leaves out peers that do not answer or have not reached the revision. */
   async #askPeers(at: Revisions, deadlineMs: number, attempts = 1): Promise<readonly Answer[]> {
-    const { diskIdentity, identity, machine, logger } = this.#context;
+    const { diskIdentity } = this.#context;
+    const { identity, machine, logger } = this.#replica;
     const others = machine.members.list().filter(({ id }) => id !== identity.memberId);
     const answers = await Promise.all(
       others.map(async (member): Promise<Answer | null> => {
@@ -249,7 +250,7 @@ export class HashCheck {
     deadlineMs: number,
     attempts: number,
   ): Promise<HashKVResponse> {
-    const { peers } = this.#context;
+    const { peers } = this.#replica;
     let response: HashKVResponse;
     try {
       response = await peers.hashKv(id, at.revision, deadlineMs);
@@ -275,7 +276,7 @@ export class HashCheck {
       isWitness: response.witness,
     }));
     return [
-      { id: this.#context.identity.memberId, hash: own.hash, isWitness: own.isWitness },
+      { id: this.#replica.identity.memberId, hash: own.hash, isWitness: own.isWitness },
       ...theirs,
     ];
   }
@@ -287,7 +288,7 @@ export class HashCheck {
     hashes: readonly Testimony<MemberId>[],
     reason: string,
   ): Comparison {
-    const { identity, machine } = this.#context;
+    const { identity, machine } = this.#replica;
     this.completed++;
     // A member that was removed during the comparison has no vote. One that has just joined knows no members yet.
     const members = machine.members.list();
@@ -327,7 +328,7 @@ export class HashCheck {
 
   /** Makes these members witnesses, and postpones their next comparison. One that misses the report compares by itself. */
   #reportAgreement(own: OwnHash, answers: readonly Answer[]): void {
-    const { identity, peers } = this.#context;
+    const { identity, peers } = this.#replica;
     this.onAgreed(own.copyId, own.revision);
     for (const { id, response } of comparable(own, answers)) {
       // Without a `copyId`, the peer has a release that knows no witnesses.

@@ -17,22 +17,21 @@ import { Timer } from "../../../src/base/timer.ts";
 import { majority } from "../../../src/raft/quorum.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
 import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";
-import type { MemberLogger } from "../../base/runtime/logger.ts";
 import { raiseAlarm } from "../consensus/raise-alarm.ts";
 import { RETRY_MAX_MS } from "../peer/dialer.ts";
-import type { Links } from "../peer/links.ts";
 import { systemRandom } from "../../base/runtime/random.ts";
 import { keptStores } from "../storage/set-aside.ts";
 import { type Attempt, ComparisonSchedule } from "./comparison-schedule.ts";
 import type { Fence } from "./fence.ts";
 import { canRebuild, OutvotedError, restartToRebuild } from "./damage.ts";
 import { type Difference, HashCheck, type HashCheckContext } from "./hash-check.ts";
-import { Scrub, type ScrubContext } from "./scrub.ts";
+import { Scrub } from "./scrub.ts";
+import type { States } from "../consensus/states.ts";
+import type { Replica } from "../consensus/replica.ts";
 
-export interface IntegrityContext extends HashCheckContext, ScrubContext {
+export interface IntegrityContext extends HashCheckContext {
   readonly fence: Fence;
-  readonly links: Links;
-  readonly logger: MemberLogger;
+  readonly states: () => States;
 }
 
 /** Each rebuild sets the outvoted store aside. Rebuilds end at this many such stores, so that the disk does not fill up. */
@@ -42,6 +41,7 @@ const REPORT_GRACE_MS = 100;
 
 export class Integrity {
   readonly #context: IntegrityContext;
+  readonly #replica: Replica;
   readonly #onFatal: (error: unknown) => void;
   readonly scrub: Scrub;
   readonly checks: HashCheck;
@@ -63,16 +63,17 @@ export class Integrity {
   /** `onFatal` is called if this member's data is damaged. The process must then end or restart. */
   constructor(context: IntegrityContext, rebuilt: boolean, onFatal: (error: unknown) => void) {
     this.#context = context;
+    this.#replica = context.replica;
     this.rebuilt = rebuilt;
     this.#onFatal = onFatal;
-    this.scrub = new Scrub(context, context.config.integrity.scrubMs, (damage) =>
+    this.scrub = new Scrub(context.replica, context.replica.config.integrity.scrubMs, (damage) =>
       this.#onScrubDamage(damage),
     );
     this.checks = new HashCheck(context, onFatal);
     this.#schedule = new ComparisonSchedule({
-      intervalMs: context.config.integrity.compareMs,
+      intervalMs: context.replica.config.integrity.compareMs,
       random: systemRandom,
-      storeBytes: () => context.machine.buffer.liveBytes,
+      storeBytes: () => context.replica.machine.buffer.liveBytes,
       compare: () => this.#compareQuietly(),
     });
   }
@@ -82,7 +83,8 @@ export class Integrity {
    * is "corruption" if the majority has other data. A member that was outvoted before its start is rebuilt here, if it may be.
    */
   async checkAtStart(): Promise<void> {
-    const { config, fence, logger, identity } = this.#context;
+    const { fence } = this.#context;
+    const { config, logger, identity } = this.#replica;
     if (fence.finding !== null && this.#mayRebuild())
       this.#rebuildSelf(fence.finding, [identity.memberId]);
     if (!config.integrity.initialCheck) return;
@@ -116,7 +118,7 @@ export class Integrity {
   }
 
   start(): void {
-    const { checkMs, compactHashCheckMs } = this.#context.config.integrity;
+    const { checkMs, compactHashCheckMs } = this.#replica.config.integrity;
     // The random number varies the delay of the first scrub.
     this.scrub.start(Math.random());
     this.#schedule.start();
@@ -148,7 +150,7 @@ export class Integrity {
   /** Called when a peer has found that all members had the same hash at `revision`, and this member's came from `copyId`. */
   onAgreed(copyId: bigint, revision: number): void {
     this.checks.onAgreed(copyId, revision);
-    if (this.#hasGivenHash && copyId === this.#context.origin.copyId) this.#schedule.onDecided();
+    if (this.#hasGivenHash && copyId === this.#replica.origin.copyId) this.#schedule.onDecided();
   }
 
   /**
@@ -157,11 +159,14 @@ export class Integrity {
    */
   onDivergent(reason: string, divergent: readonly MemberId[], copyId: bigint): boolean {
     const context = this.#context;
-    if (copyId !== 0n && copyId !== context.origin.copyId) return true;
-    context.logger.error({ reason }, "this member's history differs from that of the majority");
+    if (copyId !== 0n && copyId !== context.replica.origin.copyId) return true;
+    context.replica.logger.error(
+      { reason },
+      "this member's history differs from that of the majority",
+    );
     this.#raiseFence(reason);
     if (!this.#mayRebuild()) return false;
-    void transferLeadershipAway(context).then(() => {
+    void transferLeadershipAway(context.replica, context.states()).then(() => {
       setTimeout(() => {
         this.#rebuildSelf(reason, divergent);
         // Reached only if the rebuild did not start. Stop anyway: the leader expects that, and therefore raises no alarm.
@@ -172,7 +177,8 @@ export class Integrity {
   }
 
   #raiseFence(reason: string): void {
-    const { config, fence } = this.#context;
+    const { fence } = this.#context;
+    const { config } = this.#replica;
     try {
       if (config.integrity.fencesItself) fence.raise(reason);
     } catch (error) {
@@ -182,7 +188,7 @@ export class Integrity {
 
   /** Whether this member is rebuilt when it is outvoted. */
   #mayRebuild(): boolean {
-    const { config, dataDir, logger } = this.#context;
+    const { config, dataDir, logger } = this.#replica;
     if (!canRebuild(config)) return false;
     const kept = keptStores(dataDir);
     if (kept.length < KEPT_STORES_MAX) return true;
@@ -195,7 +201,7 @@ export class Integrity {
 
   /** Stops this member because of the damage that the scrub found, or logs why it keeps serving. */
   async #onScrubDamage(damage: QuorateError): Promise<void> {
-    const { config, logger } = this.#context;
+    const { config, logger } = this.#replica;
     let stops: boolean;
     if (isReadError(damage)) {
       // An unreadable sector: stop only if the member will be rebuilt, and the cluster can do without it.
@@ -222,13 +228,14 @@ export class Integrity {
    * whether they stay. If two ask at the same time, at least one of them sees that the other is leaving.
    */
   async #decideToLeave(): Promise<boolean> {
-    const { identity, links, peers, states } = this.#context;
-    const { voters } = this.#context.raftStatus().membership;
+    const { states } = this.#context;
+    const { identity, links, peers } = this.#replica;
+    const { voters } = this.#replica.raftStatus().membership;
     // The connected voters in a state that a quorum can rely on.
     const others = voters.filter(
       (id) =>
         id !== identity.memberId &&
-        MEMBER_STATES[states.of(id)].counts &&
+        MEMBER_STATES[states().of(id)].counts &&
         links.activeSinceMs(id) !== null,
     );
     this.isLeaving = true;
@@ -251,7 +258,7 @@ export class Integrity {
 
   /** Runs `check` and acts on a difference, but only on the leader, which compares on behalf of all members. */
   async #check(check: () => Promise<Difference | null>): Promise<void> {
-    if (this.#checking || !this.#context.isLeader()) return;
+    if (this.#checking || !this.#replica.isLeader()) return;
     this.#checking = true;
     try {
       const difference = await check();
@@ -275,7 +282,7 @@ export class Integrity {
   /** The comparison that runs by default. It raises no alarm. */
   async #compareQuietly(): Promise<Attempt> {
     if (!this.#canCompare()) return "postponed";
-    const { origin } = this.#context;
+    const { origin } = this.#replica;
     const { copyId } = origin;
     try {
       const { difference, isConfirmed } = await this.checks.newest();
@@ -295,8 +302,9 @@ export class Integrity {
 
   /** Whether this member has caught up and is healthy, and is connected to enough others for a majority. */
   #canCompare(): boolean {
-    const { identity, links, machine, states } = this.#context;
-    const { own } = states;
+    const { states } = this.#context;
+    const { identity, links, machine } = this.#replica;
+    const { own } = states();
     if (!MEMBER_STATES[own].isReady && own !== "learner" && own !== "stale") return false;
     const others = machine.members.list().filter(({ id }) => id !== identity.memberId);
     const connected = others.filter(({ id }) => links.activeSinceMs(id as MemberId) !== null);
@@ -306,11 +314,11 @@ export class Integrity {
   #warnOfFailure(error: unknown): void {
     if (this.checks.isStopped) return;
     const reason = QuorateError.from(error).message;
-    this.#context.logger.warn({ reason }, "could not compare the members");
+    this.#replica.logger.warn({ reason }, "could not compare the members");
   }
 
   #logDifference({ verdict, reason }: Difference): void {
-    const { logger } = this.#context;
+    const { logger } = this.#replica;
     this.differences++;
     logger.error({ reason, verdict: verdict.kind }, "the members' histories differ");
     if (verdict.kind === "split")
@@ -319,7 +327,7 @@ export class Integrity {
 
   /** Returns the outvoted members. This member comes last, because it may restart once it is told. */
   #divergentOf({ verdict }: Difference): readonly MemberId[] {
-    const isSelf = (id: MemberId): number => Number(id === this.#context.identity.memberId);
+    const isSelf = (id: MemberId): number => Number(id === this.#replica.identity.memberId);
     return verdict.kind === "split"
       ? []
       : verdict.divergent.toSorted((a, b) => isSelf(a) - isSelf(b));
@@ -327,7 +335,7 @@ export class Integrity {
 
   /** Tells a member, which may be this one, that it is outvoted. */
   async #report(id: MemberId, difference: Difference): Promise<"rebuilds" | "stays" | "unreached"> {
-    const { peers, identity, logger } = this.#context;
+    const { peers, identity, logger } = this.#replica;
     const { reason, copyIds } = difference;
     const [divergent, copyId] = [this.#divergentOf(difference), copyIds.get(id) ?? 0n];
     if (id === identity.memberId)
@@ -347,15 +355,15 @@ export class Integrity {
 
   /** Restarts the process to rebuild this member from a peer that is not in `avoid`. Returns only if that is not possible. */
   #rebuildSelf(reason: string, avoid: readonly MemberId[]): void {
-    const { config, logger } = this.#context;
+    const { config, logger } = this.#replica;
     // `log` says whether the log is damaged too. Different hashes concern only the store.
     restartToRebuild(config, logger, { reason, log: false, avoid });
   }
 
   async #raiseCorruptAlarm(memberId: MemberId): Promise<void> {
-    const { machine } = this.#context;
+    const { machine } = this.#replica;
     const raised = machine.alarms.list(AlarmType.corrupt);
     if (raised.some((alarm) => alarm.memberId === memberId)) return;
-    await raiseAlarm(this.#context, AlarmType.corrupt, memberId);
+    await raiseAlarm(this.#replica, AlarmType.corrupt, memberId);
   }
 }

@@ -6,26 +6,14 @@
 import { open, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { type ErrorCode, QuorateError } from "../../../src/base/errors.ts";
-import type { Logger } from "../../../src/base/ports.ts";
 import { isReadError, withStorageErrors } from "../../../src/backend/level/errors.ts";
 import { verifyRecords } from "../../../src/backend/verify.ts";
 import { Timer } from "../../../src/base/timer.ts";
-import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
 import { VOTE_FILE, VOTE_FILE_SIZE } from "../../../src/wal/format.ts";
 import { verifyLog } from "../../../src/wal/verify.ts";
 import { areVotesValid } from "../../../src/wal/vote.ts";
-import type { Wal } from "../../../src/wal/wal.ts";
-import type { MemberStats } from "../../base/stats/stats.ts";
-import type { DataDir } from "../storage/data-dir.ts";
 import { findDamageIn } from "./damage.ts";
-
-export interface ScrubContext {
-  readonly logger: Logger;
-  readonly machine: StateMachine;
-  readonly wal: Wal;
-  readonly dataDir: DataDir;
-  readonly stats: MemberStats;
-}
+import type { Replica } from "../consensus/replica.ts";
 
 /** Called with the damage that a scrub finds. If it returns a promise, the scrub waits for it, so calls never overlap. */
 type DamageHandler = (error: QuorateError) => unknown;
@@ -52,7 +40,7 @@ const REREAD_PAUSE_MS = 30_000;
 const DAMAGE_RECHECK_MS = 600_000;
 
 export class Scrub {
-  readonly #context: ScrubContext;
+  readonly #replica: Replica;
   readonly #intervalMs: number;
   readonly #onDamage: DamageHandler;
   readonly #cpuShare: number;
@@ -73,8 +61,8 @@ export class Scrub {
   lastSeconds = 0;
 
   /** `intervalMs` is the time from the start of one scrub to the start of the next; 0 turns the scrub off. */
-  constructor(context: ScrubContext, intervalMs: number, onDamage: DamageHandler) {
-    this.#context = context;
+  constructor(replica: Replica, intervalMs: number, onDamage: DamageHandler) {
+    this.#replica = replica;
     this.#intervalMs = intervalMs;
     this.#onDamage = onDamage;
     this.#cpuShare = intervalMs < FAST_INTERVAL_MS ? FAST_CPU_SHARE : CPU_SHARE;
@@ -112,7 +100,7 @@ export class Scrub {
 
   /** Reads everything once. Damage is passed to `onDamage`, other errors are logged. */
   async run(): Promise<void> {
-    const { logger, machine } = this.#context;
+    const { logger, machine } = this.#replica;
     const began = performance.now();
     const bytesAtStart = this.bytes;
     // Each part, with the error code that it reports if its data stays unreadable.
@@ -128,7 +116,7 @@ export class Scrub {
         const error = await this.#runWithRereads(code, read);
         // Give up if the member is stopping, or if a snapshot from a peer has replaced the store. The context then has a new
         // state machine, and the old store is closed.
-        if (this.#stop.signal.aborted || machine !== this.#context.machine) return;
+        if (this.#stop.signal.aborted || machine !== this.#replica.machine) return;
         if (error === null) continue;
         errors.push(error);
         const isDamage = findDamageIn(error) !== null;
@@ -160,7 +148,7 @@ export class Scrub {
         const error = QuorateError.from(thrown);
         if (!isReadError(error) || this.#stop.signal.aborted) return error;
         if (rereadsLeft === 0) return new QuorateError(code, error.message, error);
-        this.#context.logger.warn({ reason: error.message }, "scrub failed to read: trying again");
+        this.#replica.logger.warn({ reason: error.message }, "scrub failed to read: trying again");
         this.#hasUnconfirmedReadError = true;
         await this.#sleep(Math.min(this.#intervalMs, REREAD_PAUSE_MS));
       }
@@ -169,7 +157,7 @@ export class Scrub {
 
   /** Checks the files of the store against their checksums. */
   async #verifyStoreFiles(): Promise<void> {
-    const { logger, machine } = this.#context;
+    const { logger, machine } = this.#replica;
     const onHarmless = ({ message: reason }: Error): void =>
       logger.warn({ reason }, "a value file is damaged, but its live data is intact: rewriting it");
     await this.#throttled(machine.backend.verify(() => this.#sleep(WRITE_SETTLE_MS), onHarmless));
@@ -177,7 +165,7 @@ export class Scrub {
 
   /** Checks every record in a consistent view of the store. */
   async #verifyRecords(): Promise<void> {
-    const sealed = await this.#context.machine.buffer.sealedView();
+    const sealed = await this.#replica.machine.buffer.sealedView();
     try {
       await this.#throttled(verifyRecords(sealed));
     } finally {
@@ -187,7 +175,7 @@ export class Scrub {
 
   /** Runs the steps of `work` with pauses, to stay below the processor share. Each step yields the bytes that it read. */
   async #throttled(work: AsyncGenerator<number, void>): Promise<void> {
-    const { stats, machine } = this.#context;
+    const { stats, machine } = this.#replica;
     const { values } = machine.backend;
     try {
       for (;;) {
@@ -210,7 +198,7 @@ export class Scrub {
   }
 
   async #verifyLog(): Promise<void> {
-    const { wal, dataDir } = this.#context;
+    const { wal, dataDir } = this.#replica;
     await this.#verifyVotes();
     const extent = wal.extent();
     // Holds at most one file: the one that was read last.
@@ -246,7 +234,7 @@ export class Scrub {
     if (await this.#areVotesIntact()) return;
     await this.#sleep(WRITE_SETTLE_MS);
     if (await this.#areVotesIntact()) return;
-    const { logger, wal, dataDir } = this.#context;
+    const { logger, wal, dataDir } = this.#replica;
     const path = join(dataDir.wal, VOTE_FILE);
     logger.error({ path }, "a copy of the vote is damaged: rewriting it from memory");
     this.repairedVotes++;
@@ -256,7 +244,7 @@ export class Scrub {
   }
 
   async #areVotesIntact(): Promise<boolean> {
-    const file = await open(join(this.#context.dataDir.wal, VOTE_FILE), "r");
+    const file = await open(join(this.#replica.dataDir.wal, VOTE_FILE), "r");
     try {
       const bytes = new Uint8Array(VOTE_FILE_SIZE);
       await file.read(bytes, 0, VOTE_FILE_SIZE, 0);

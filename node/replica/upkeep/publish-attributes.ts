@@ -8,11 +8,11 @@ import type { Replica } from "../consensus/replica.ts";
 const RETRY_MS = 1_000;
 
 export class AttributesPublisher {
-  readonly #context: Replica;
+  readonly #replica: Replica;
   #isPublishingOrDone = false;
 
-  constructor(context: Replica) {
-    this.#context = context;
+  constructor(replica: Replica) {
+    this.#replica = replica;
   }
 
   /**
@@ -22,7 +22,7 @@ export class AttributesPublisher {
   async publish(): Promise<void> {
     if (this.#isPublishingOrDone) return;
     this.#isPublishingOrDone = true;
-    const { config, identity, machine } = this.#context;
+    const { config, identity, machine } = this.#replica;
     const { memberId: id } = identity;
     const { name } = config;
     // etcd lists them sorted.
@@ -34,12 +34,12 @@ export class AttributesPublisher {
       // (`node/replica/disk-identity`). So the term must be on disk first. The member has just learned it from the leader, and
       // writes it at the end of this iteration of the event loop.
       await new Promise((resolve) => setImmediate(resolve));
-      await this.#context.loop.saved();
+      await this.#replica.loop.saved();
       const body = Buffer.from(encodeMemberAttributes({ id, name, clientUrls }));
-      await proposeInternal(this.#context, CommandField.memberAttributes, body);
+      await proposeInternal(this.#replica, CommandField.memberAttributes, body);
     } catch {
       this.#isPublishingOrDone = false;
-      if (this.#context.leader() !== NO_MEMBER)
+      if (this.#replica.leader() !== NO_MEMBER)
         setTimeout(() => void this.publish(), RETRY_MS).unref();
     }
   }

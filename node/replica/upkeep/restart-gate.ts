@@ -10,7 +10,6 @@
  * - After damaged data was replaced by a peer's snapshot, the disk gives no bound, and the member waits for a linearizable read.
  */
 import { NO_MEMBER } from "../../../src/raft/types.ts";
-import type { Wal } from "../../../src/wal/wal.ts";
 import { requestTimeoutMs } from "../../base/config/config.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { DiskIdentity } from "../disk-identity/disk-identity.ts";
@@ -26,13 +25,14 @@ interface FoundOnDisk {
 
 export type GateState = "closed" | "overdue" | "open";
 
-interface GateContext extends Replica {
+interface GateContext {
+  readonly replica: Replica;
   readonly diskIdentity: DiskIdentity;
-  readonly wal: Wal;
 }
 
 export class RestartGate {
   readonly #context: GateContext;
+  readonly #replica: Replica;
   readonly #lastRun: LastRun;
   readonly #startedAtMs: number = performance.now();
   /** An upper bound on what the member had applied before this start; null if its disk does not tell. */
@@ -41,10 +41,12 @@ export class RestartGate {
 
   constructor(context: GateContext, { lastRun, hardState, rebuilt }: FoundOnDisk) {
     this.#context = context;
+    this.#replica = context.replica;
     this.#lastRun = lastRun;
     // `mayBeBehind` is true after a crash.
     if (rebuilt) this.#appliedMax = null;
-    else this.#appliedMax = lastRun.mayBeBehind ? context.wal.lastIndex() : hardState.commit;
+    else
+      this.#appliedMax = lastRun.mayBeBehind ? context.replica.wal.lastIndex() : hardState.commit;
   }
 
   /**
@@ -65,7 +67,7 @@ export class RestartGate {
    * member has applied by now is enough.
    */
   onLinearized(): void {
-    this.#appliedMax = this.#context.loop.applied;
+    this.#appliedMax = this.#replica.loop.applied;
   }
 
   /** Called at each cycle of the Raft loop. Opens the gate once the member has caught up. */
@@ -79,7 +81,8 @@ export class RestartGate {
 
   /** Whether the member has applied as much as before this start. */
   #hasCaughtUp(): boolean {
-    const { diskIdentity, loop, wal } = this.#context;
+    const { diskIdentity } = this.#context;
+    const { loop, wal } = this.#replica;
     // Only the peers know whether this is the disk that the member used last.
     if (!diskIdentity.isVerified) return false;
     // A leader may have cut uncommitted entries off the log since the start. Those were never applied, so the bound drops to the
@@ -88,9 +91,9 @@ export class RestartGate {
   }
 
   #maybeBecomeOverdue(ageMs: number): void {
-    const { config, logger, loop, wal } = this.#context;
+    const { config, logger, loop, wal } = this.#replica;
     // Without a leader and with nothing left to apply, the member cannot advance, so it becomes overdue sooner.
-    const isStuck = this.#context.leader() === NO_MEMBER && loop.applyBacklog === 0;
+    const isStuck = this.#replica.leader() === NO_MEMBER && loop.applyBacklog === 0;
     if (this.#state === "overdue") return;
     const overdueAfterMs = isStuck ? config.electionMs : requestTimeoutMs(config);
     if (ageMs < overdueAfterMs) return;

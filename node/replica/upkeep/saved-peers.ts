@@ -1,23 +1,16 @@
 /** Keeps the file PEERS up to date, which has the peer URLs outside the store. */
-import type { Logger } from "../../../src/base/ports.ts";
 import type { Member } from "../../../src/state-machine/members.ts";
-import type { DataDir, Identity } from "../storage/data-dir.ts";
 import { isDiskFull } from "../storage/disk-error.ts";
 import { peersText, savePeers } from "../storage/peers-file.ts";
-
-interface PeersContext {
-  readonly dataDir: DataDir;
-  readonly identity: Identity;
-  readonly logger: Logger;
-}
+import type { Replica } from "../consensus/replica.ts";
 
 export class SavedPeers {
-  readonly #context: PeersContext;
+  readonly #replica: Replica;
   /** The file's text; null if it is unknown. Reading the file would block each time a member publishes its name. */
   #text: string | null = null;
 
-  constructor(context: PeersContext) {
-    this.#context = context;
+  constructor(replica: Replica) {
+    this.#replica = replica;
   }
 
   /**
@@ -25,7 +18,7 @@ export class SavedPeers {
    * or start saves the file again.
    */
   update(members: readonly Member[]): void {
-    const { dataDir, identity, logger } = this.#context;
+    const { dataDir, identity, logger } = this.#replica;
     const text = peersText(members, identity.memberId);
     if (text === this.#text) return;
     this.#text = null;

@@ -6,35 +6,26 @@
  * A peer rejects this member's handshakes once it has applied the removal and would still know of it after a crash. So this
  * member counts the peers that reject it.
  */
-import type { Logger } from "../../../src/base/ports.ts";
-import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
 import { majority } from "../../../src/raft/quorum.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
-import type { Identity } from "../storage/data-dir.ts";
 import { REMOVED_REFUSAL } from "../peer/handshake.ts";
-
-export interface SelfRemovalContext {
-  readonly identity: Identity;
-  readonly machine: Pick<StateMachine, "members" | "membership">;
-  readonly loop: { readonly applyBacklog: number };
-  readonly logger: Logger;
-}
+import type { Replica } from "../consensus/replica.ts";
 
 export class SelfRemoval {
-  readonly #context: SelfRemovalContext;
+  readonly #replica: Replica;
   readonly #end: (reason: string) => void;
   readonly #refusedBy = new Set<bigint>();
   #hasLoggedRemoval = false;
   #ended = false;
 
   /** `end` stops the member. It is called at most once. */
-  constructor(context: SelfRemovalContext, end: (reason: string) => void) {
-    this.#context = context;
+  constructor(replica: Replica, end: (reason: string) => void) {
+    this.#replica = replica;
     this.#end = end;
   }
 
   get isRemoved(): boolean {
-    return this.#context.machine.members.isRemoved(this.#context.identity.memberId);
+    return this.#replica.machine.members.isRemoved(this.#replica.identity.memberId);
   }
 
   /** Called at the start, and whenever the list of members may have changed. */
@@ -53,7 +44,7 @@ export class SelfRemoval {
   #logRemovalOnce(): void {
     if (this.#hasLoggedRemoval) return;
     this.#hasLoggedRemoval = true;
-    this.#context.logger.warn(
+    this.#replica.logger.warn(
       {},
       "member was removed from the cluster; it stops once a quorum of the remaining members has applied the removal",
     );
@@ -61,13 +52,13 @@ export class SelfRemoval {
 
   #endOnceQuorumKnows(): void {
     if (this.#ended) return;
-    const { identity, machine } = this.#context;
+    const { identity, machine } = this.#replica;
     const remaining = machine.membership().voters.filter((id) => id !== identity.memberId);
     const informed = remaining.filter((id) => this.#refusedBy.has(id));
     if (informed.length < majority(remaining.length)) return;
     // Entries that wait to be applied may add voters, among whom these peers are a minority with another history. Peers reject
     // each new attempt to connect, so this check runs again.
-    if (!this.isRemoved && this.#context.loop.applyBacklog > 0) return;
+    if (!this.isRemoved && this.#replica.loop.applyBacklog > 0) return;
     this.#ended = true;
     this.#end(REMOVED_REFUSAL);
   }

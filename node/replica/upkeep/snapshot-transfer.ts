@@ -9,14 +9,11 @@ import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/
 import { snapshotHeader } from "../../../src/api/gen/peer.ts";
 import type { SnapshotHeader } from "../../../src/api/gen/peer.ts";
 import type { Backend } from "../../../src/backend/backend.ts";
-import type { LevelOptions } from "../../../src/backend/level.ts";
 import { openStore } from "../../../src/backend/open-store.ts";
 import { type Backoff, backoffMs } from "../../../src/base/backoff.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
-import type { Logger } from "../../../src/base/ports.ts";
 import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
 import type { SnapshotMessage } from "../../../src/raft/message.ts";
-import type { RaftStatus } from "../../../src/raft/status.ts";
 import type {
   Index,
   MemberId,
@@ -24,16 +21,11 @@ import type {
   SnapshotPosition,
   Term,
 } from "../../../src/raft/types.ts";
-import type { DataDir, Identity } from "../storage/data-dir.ts";
 import type { Fence } from "../integrity/fence.ts";
 import { discardStore, doubtStore, markOutvoted } from "../storage/discard-store.ts";
 import { refusalForRoom, roomForSnapshot } from "../storage/snapshot-room.ts";
-import type { Origin } from "../storage/origin.ts";
-import type { RaftLoop } from "../consensus/raft-loop.ts";
 import type { DiskIdentity } from "../disk-identity/disk-identity.ts";
 import type { CopyProgress } from "../../base/stats/copy-progress.ts";
-import type { MemberStats } from "../../base/stats/stats.ts";
-import type { PeerCalls } from "../peer/calls.ts";
 import type { PeerConnector } from "../peer/dialer.ts";
 import { makeHandshake, refusalOf } from "../peer/handshake.ts";
 import { SNAPSHOT_FORMAT } from "../peer/snapshot-format.ts";
@@ -42,6 +34,7 @@ import type { SnapshotTarget } from "../peer/snapshot-receiver.ts";
 import { sendSnapshot } from "../peer/send-snapshot.ts";
 import type { OnTransferEnd, TransferOutcome } from "../../base/stats/transfer-stats.ts";
 import type { CatchUps } from "../consensus/catch-ups.ts";
+import type { Replica } from "../consensus/replica.ts";
 
 const POLL_INSTALL_MS = 10;
 /**
@@ -52,21 +45,12 @@ const RETRY: Backoff = { firstMs: 100, longestMs: 10_000 };
 const SENDER_NOT_ACCEPTED = "this member does not follow the sender";
 
 export interface SnapshotTransferContext {
-  readonly config: LevelOptions;
-  readonly identity: Identity;
-  readonly logger: Logger;
-  readonly stats: MemberStats;
-  readonly dataDir: DataDir;
-  readonly origin: Origin;
+  readonly replica: Replica;
   readonly fence: Pick<Fence, "isRaised" | "finding">;
   readonly retention: { flushApplied(): Promise<void> };
-  readonly loop: RaftLoop;
-  readonly machine: StateMachine;
-  readonly peers: Pick<PeerCalls, "urlOf">;
   readonly catchUps: CatchUps;
   readonly diskIdentity: Pick<DiskIdentity, "accepts" | "isApart">;
   openMachine(backend: Backend): Promise<StateMachine>;
-  raftStatus(): RaftStatus;
 }
 
 /** A received snapshot, opened and ready to replace the store. */
@@ -83,6 +67,7 @@ interface Sending {
 export class SnapshotTransfer implements SnapshotTarget {
   readonly inbox: SnapshotInbox;
   readonly #context: SnapshotTransferContext;
+  readonly #replica: Replica;
   readonly #connect: PeerConnector;
   readonly #sending = new Map<MemberId, Sending>();
   /** How many transfers to each peer have failed in a row. */
@@ -95,17 +80,19 @@ export class SnapshotTransfer implements SnapshotTarget {
 
   constructor(context: SnapshotTransferContext, connect: PeerConnector) {
     this.#context = context;
+    this.#replica = context.replica;
     this.#connect = connect;
-    this.inbox = new SnapshotInbox(this, context.logger);
+    this.inbox = new SnapshotInbox(this, context.replica.logger);
   }
 
   get copy(): CopyProgress {
-    return this.#context.stats.copy;
+    return this.#replica.stats.copy;
   }
 
   /** Streams a snapshot to a peer that needs entries which the log no longer has. */
   send(message: SnapshotMessage): void {
-    const { fence, loop } = this.#context;
+    const { fence } = this.#context;
+    const { loop } = this.#replica;
     // The peer has to wait for another leader. Raft is still sending its messages, so it learns of the failure afterward.
     if (fence.isRaised) return void setImmediate(() => loop.onSnapshotEnded(message.to));
     const inProgress = this.#sending.get(message.to);
@@ -140,8 +127,8 @@ export class SnapshotTransfer implements SnapshotTarget {
     }
     this.#candidate = null;
     const { path, machine } = candidate;
-    this.#context.dataDir.useStore(path);
-    this.#context.origin.onReplaced({ path, revision: machine.store.revision });
+    this.#replica.dataDir.useStore(path);
+    this.#replica.origin.onReplaced({ path, revision: machine.store.revision });
     return candidate;
   }
 
@@ -150,7 +137,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     await machine.close();
     const kept = await discardStore(path);
     if (kept !== null)
-      this.#context.logger.warn(
+      this.#replica.logger.warn(
         { path: kept },
         "set the replaced store aside: see quorate ctl doctor",
       );
@@ -161,7 +148,7 @@ export class SnapshotTransfer implements SnapshotTarget {
    * data, this also makes Raft answer the leader.
    */
   refusal(header: SnapshotHeader): string {
-    const { identity, loop, machine } = this.#context;
+    const { identity, loop, machine } = this.#replica;
     if (header.handshake === null || header.mark === null)
       return "the snapshot header is incomplete";
     const refused = refusalOf(identity, header.handshake, (id) => machine.members.isRemoved(id));
@@ -179,7 +166,7 @@ export class SnapshotTransfer implements SnapshotTarget {
   }
 
   #checkRoom(snapshotBytes: number): string {
-    const refusal = refusalForRoom(this.#context.dataDir, snapshotBytes);
+    const refusal = refusalForRoom(this.#replica.dataDir, snapshotBytes);
     if (refusal !== "") this.copy.onNoRoom(roomForSnapshot(snapshotBytes), performance.now());
     return refusal;
   }
@@ -189,9 +176,9 @@ export class SnapshotTransfer implements SnapshotTarget {
     header: SnapshotHeader,
   ): Promise<{ readonly backend: Backend; readonly path: string }> {
     const from = (header.handshake?.from ?? 0n) as MemberId;
-    this.#onReceiveEnd = this.#context.stats.snapshotsReceived.begin(from, performance.now());
+    this.#onReceiveEnd = this.#replica.stats.snapshotsReceived.begin(from, performance.now());
     try {
-      const { config, dataDir } = this.#context;
+      const { config, dataDir } = this.#replica;
       const path = dataDir.createIncomingStore();
       return { path, backend: await openStore(path, { ...config, isDraft: true }) };
     } catch (error) {
@@ -203,9 +190,10 @@ export class SnapshotTransfer implements SnapshotTarget {
 
   /** Offers the received store to Raft. Resolves once the member has taken it, and rejects if it is not used. */
   async complete(header: SnapshotHeader, path: string, backend: Backend): Promise<void> {
-    const { diskIdentity, logger } = this.#context;
+    const { diskIdentity } = this.#context;
+    const { logger } = this.#replica;
     // Prepare the change of stores on disk now. Once Raft has accepted the snapshot, a full disk must not prevent its use.
-    this.#context.dataDir.prepareStore(path);
+    this.#replica.dataDir.prepareStore(path);
     const machine = await this.#context.openMachine(backend);
     this.#recordReceive("succeeded", machine.buffer.liveBytes);
     try {
@@ -241,7 +229,8 @@ export class SnapshotTransfer implements SnapshotTarget {
    * learns of the alarm only from the snapshot. An outvoted store is kept too.
    */
   async #maybeDoubtStore(received: StateMachine): Promise<void> {
-    const { dataDir, fence, machine, retention } = this.#context;
+    const { fence, retention } = this.#context;
+    const { dataDir, machine } = this.#replica;
     if (machine.members.list().length === 0) return;
     if (!fence.isRaised && ![machine, received].some(({ alarms }) => alarms.isDataInDoubt)) return;
     // The snapshot also replaces the log, which has the only durable copy of the last writes.
@@ -253,7 +242,7 @@ export class SnapshotTransfer implements SnapshotTarget {
 
   /** Tells Raft that a snapshot up to `position` has arrived from the sender of `header`. */
   #offer(header: SnapshotHeader, position: SnapshotPosition): void {
-    const { identity, loop } = this.#context;
+    const { identity, loop } = this.#replica;
     const from = (header.handshake?.from ?? 0n) as MemberId;
     loop.receive({
       kind: "snapshot",
@@ -270,7 +259,7 @@ export class SnapshotTransfer implements SnapshotTarget {
    */
   #mayInstall({ index }: SnapshotPosition): boolean {
     if (this.#candidate === null || this.#isClosed) return false;
-    return this.#context.raftStatus().commit >= index && this.#context.loop.applied < index;
+    return this.#replica.raftStatus().commit >= index && this.#replica.loop.applied < index;
   }
 
   async abandon(path: string, backend: Backend): Promise<void> {
@@ -285,7 +274,8 @@ export class SnapshotTransfer implements SnapshotTarget {
   }
 
   async #send(message: SnapshotMessage, signal: AbortSignal): Promise<void> {
-    const { catchUps, identity, logger, loop, machine, peers, stats } = this.#context;
+    const { catchUps } = this.#context;
+    const { identity, logger, loop, machine, peers, stats } = this.#replica;
     const { to } = message;
     const began = performance.now();
     const onEnd = stats.snapshotsSent.begin(to, began);

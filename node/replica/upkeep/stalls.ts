@@ -2,7 +2,8 @@
  * Finds work of this member that is stuck, for /livez. It looks only at work that needs no other member and no disk space, so
  * that a restart can help. Work that is slow still advances, and does not count.
  */
-import { isWaitingForDiskSpace, type DiskContext } from "./disk-watch.ts";
+import { isWaitingForDiskSpace } from "./disk-watch.ts";
+import type { Replica } from "../consensus/replica.ts";
 
 /**
  * Work is stuck after this many polls without progress. There is one poll in each election timeout, so this is a minute by
@@ -23,18 +24,18 @@ interface Work {
 }
 
 export class Stalls {
-  readonly #context: DiskContext;
+  readonly #replica: Replica;
   readonly #works: readonly Work[];
   /** How many waits `#logPosition` has begun. */
   #logWaits = 0;
   #isAwaitingLog = false;
 
-  constructor(context: DiskContext) {
-    this.#context = context;
+  constructor(replica: Replica) {
+    this.#replica = replica;
     const unlessOutOfSpace = (position: Work["position"]) => (): number | null =>
-      isWaitingForDiskSpace(context) ? null : position();
+      isWaitingForDiskSpace(replica) ? null : position();
     const positions: Readonly<Record<string, Work["position"]>> = {
-      "the Raft loop": () => context.loop.cycles,
+      "the Raft loop": () => replica.loop.cycles,
       "a write of the log": unlessOutOfSpace(() => this.#logPosition()),
       "a write of the store": unlessOutOfSpace(() => this.#storePosition()),
       "applying the log": unlessOutOfSpace(() => this.#applyPosition()),
@@ -51,7 +52,7 @@ export class Stalls {
     );
     if (stuck === undefined) return null;
     const seconds = Math.round(
-      (stuck.pollsWithoutProgress * this.#context.config.electionMs) / 1000,
+      (stuck.pollsWithoutProgress * this.#replica.config.electionMs) / 1000,
     );
     return `${stuck.name} has made no progress for ${seconds} seconds`;
   }
@@ -64,7 +65,7 @@ export class Stalls {
         position !== null && position === work.lastPosition ? work.pollsWithoutProgress + 1 : 0;
       work.lastPosition = position;
       if (work.pollsWithoutProgress === STUCK_AFTER_POLLS)
-        this.#context.logger.error({ work: work.name }, "work is stuck: restart this member");
+        this.#replica.logger.error({ work: work.name }, "work is stuck: restart this member");
     }
   }
 
@@ -77,7 +78,7 @@ export class Stalls {
     if (!this.#isAwaitingLog) {
       this.#isAwaitingLog = true;
       this.#logWaits++;
-      this.#context.wal.afterAppends(() => (this.#isAwaitingLog = false));
+      this.#replica.wal.afterAppends(() => (this.#isAwaitingLog = false));
     }
     return this.#logWaits;
   }
@@ -87,7 +88,7 @@ export class Stalls {
    * and the store, which commits only whole entries, must wait meanwhile. So those slices count as progress, too.
    */
   #storePosition(): number | null {
-    const { machine, stats, loop } = this.#context;
+    const { machine, stats, loop } = this.#replica;
     return machine.buffer.pendingBytes === 0
       ? null
       : stats.storeCommits.count + loop.partialApplyCount;
@@ -95,8 +96,8 @@ export class Stalls {
 
   /** Returns a number that grows with each applied entry or slice, or null if all committed and persisted entries are applied. */
   #applyPosition(): number | null {
-    const { loop } = this.#context;
-    const { commit, persisted } = this.#context.raftStatus();
+    const { loop } = this.#replica;
+    const { commit, persisted } = this.#replica.raftStatus();
     return loop.applied >= Math.min(commit, persisted)
       ? null
       : loop.applied + loop.partialApplyCount;

@@ -17,7 +17,8 @@ interface Moment {
   readonly unixMs: number;
 }
 
-export interface TimeKeeperContext extends Replica {
+export interface TimeKeeperContext {
+  readonly replica: Replica;
   readonly logReaders: LogReaders;
   readonly logTimes: LogTimes;
 }
@@ -37,10 +38,10 @@ export class TimeKeeper {
 
   /** Starts a linearizable read, and records a mark when it completes. Called once a second. */
   tick(): void {
-    if (this.#isReading || this.#context.leader() === NO_MEMBER) return;
+    if (this.#isReading || this.#context.replica.leader() === NO_MEMBER) return;
     const asked = this.#now();
     this.#isReading = true;
-    this.#context.loop.linearize({
+    this.#context.replica.loop.linearize({
       outlastsStall: true,
       onReadable: () => {
         this.#isReading = false;
@@ -59,7 +60,8 @@ export class TimeKeeper {
    * MARK_DELAY_MS_MAX, they may be much older than the mark, which is then flagged as late.
    */
   #note(): void {
-    const { loop, machine, logReaders, logTimes } = this.#context;
+    const { logReaders, logTimes } = this.#context;
+    const { loop, machine } = this.#context.replica;
     const { atMs, unixMs } = this.#now();
     const since = this.#confirmed;
     const isLate =

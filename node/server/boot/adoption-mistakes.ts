@@ -18,8 +18,8 @@ export function warnOfLoneLearner({ logger, machine }: Replica): void {
 }
 
 /** Never rejects. After a failure, the next start of any member tries again. */
-export async function revokeEmptyKeys(context: Replica): Promise<void> {
-  const { logger, machine } = context;
+export async function revokeEmptyKeys(replica: Replica): Promise<void> {
+  const { logger, machine } = replica;
   const { roles } = machine.auth;
   for (const role of roles.names().filter((name) => name !== ROOT))
     for (const { key, rangeEnd } of roles.get(role)?.keyPermission ?? []) {
@@ -27,7 +27,7 @@ export async function revokeEmptyKeys(context: Replica): Promise<void> {
       if (key.length > 0 || rangeEnd.length === 0) continue;
       const request = encodeAuthRoleRevokePermissionRequest({ role, key, rangeEnd });
       const failure = await proposeInternal(
-        context,
+        replica,
         CommandField.authRoleRevokePermission,
         request,
       ).then((reply) => (reply.kind === "error" ? reply.error.text : null), String);

@@ -106,7 +106,11 @@ export class Boot {
     this.#options.status.copyOf = null;
     this.#options.status.run(member);
     this.#stopRunningMember = stop;
-    this.#disk = { identity: member.identity, removed: this.#dataDir.isRemoved, foreign: null };
+    this.#disk = {
+      identity: member.replica.identity,
+      removed: this.#dataDir.isRemoved,
+      foreign: null,
+    };
   }
 
   /** Records on the disk that the cluster has removed this member, so that no member starts on this disk again. */

@@ -19,19 +19,21 @@ import { connectToOtherCluster } from "./connection.ts";
 import type { StandbyContext } from "./context.ts";
 import { preconditionError, proposeChange } from "./propose-change.ts";
 import { statusOfOther } from "./successor.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 
 const CREATE_AGAIN =
   "save a snapshot if you need this data, and then create this cluster again from a snapshot of the other one";
 
 export async function beginFollowing(context: StandbyContext): Promise<void> {
-  await linearize(context);
-  const { alarms, following } = context.machine;
+  const { replica } = context;
+  await linearize(replica);
+  const { alarms, following } = replica.machine;
   if (following.isActive) throw toError(FOLLOW_ERRORS.alreadyFollowing);
   if (!alarms.isFrozen)
     throw preconditionError(
       "no cluster has taken over from this one by a switch, which would have frozen it",
     );
-  const client = await connectToOtherCluster(context.config.follow);
+  const client = await connectToOtherCluster(replica.config.follow);
   try {
     const status = await statusOfOther(client);
     if (status === null)
@@ -39,7 +41,7 @@ export async function beginFollowing(context: StandbyContext): Promise<void> {
     const { follow, header } = status;
     // The other cluster's record of its takeover. The `ended…` fields say where in its own log it stopped following this cluster.
     const takeover = follow ?? storedFollow();
-    const reason = whyCannotFollow(context, takeover);
+    const reason = whyCannotFollow(replica, takeover);
     if (reason !== null) throw preconditionError(reason);
     // This cluster reads the other one's log from the entry after the takeover.
     const begin = storedFollow({
@@ -50,9 +52,9 @@ export async function beginFollowing(context: StandbyContext): Promise<void> {
       sourceVersion: takeover.sourceVersion,
       alarms: takeover.alarms,
     });
-    await assertReadable(context, client, begin);
+    await assertReadable(replica, client, begin);
     const { freezeId } = takeover;
-    await proposeChange(context, { action: FollowAction.begin, freezeId, begin });
+    await proposeChange(replica, { action: FollowAction.begin, freezeId, begin });
   } finally {
     client.close();
   }
@@ -60,7 +62,7 @@ export async function beginFollowing(context: StandbyContext): Promise<void> {
 
 /** Returns why this cluster cannot follow the other one from the point of the takeover, or null if it can. */
 function whyCannotFollow(
-  { identity, machine }: Pick<StandbyContext, "identity" | "machine">,
+  { identity, machine }: Pick<Replica, "identity" | "machine">,
   takeover: StoredFollow,
 ): string | null {
   const ownId = identity.clusterId.toString(16);
@@ -85,7 +87,7 @@ function whyCannotFollow(
 
 /** Rejects if the other cluster no longer has the log entries after `index`. */
 async function assertReadable(
-  { identity }: Pick<StandbyContext, "identity">,
+  { identity }: Pick<Replica, "identity">,
   client: Client,
   { clusterId, index, term }: StoredFollow,
 ): Promise<void> {

@@ -28,19 +28,19 @@ export function differentRevisions(
 
 /** Compares the hashes of both clusters at this cluster's current revision. `client` is connected to the source. */
 export async function compareHashes(
-  context: Replica,
+  replica: Replica,
   client: Client,
   signal: AbortSignal,
 ): Promise<Comparison> {
-  const { revision } = context.machine.store;
-  const isIdleSinceCompaction = revision === context.machine.store.compactRevision;
+  const { revision } = replica.machine.store;
+  const isIdleSinceCompaction = revision === replica.machine.store.compactRevision;
   const askedRevision = revisionToHash(revision, isIdleSinceCompaction);
   const options = { revision: askedRevision, signal, timeoutMs: HASH_MS_MAX };
   const theirs = await client.maintenance.hashKv(options);
   // Hashes can be compared only if both clusters are compacted at the same revision.
-  if (theirs.compactRevision > context.machine.store.compactRevision)
-    await maybeRepeatCompaction(context, theirs.compactRevision);
-  const { store } = context.machine;
+  if (theirs.compactRevision > replica.machine.store.compactRevision)
+    await maybeRepeatCompaction(replica, theirs.compactRevision);
+  const { store } = replica.machine;
   if (store.compactRevision !== theirs.compactRevision) {
     const [here, there] = [store.compactRevision, theirs.compactRevision];
     return { kind: "unfit", reason: `compacted at ${here} here, and at ${there} there` };
@@ -66,8 +66,8 @@ export async function compareHashes(
  * Repeats a compaction of a followed etcd, whose events do not report compactions. A followed Quorate cluster needs no such step,
  * because its compactions arrive with its log.
  */
-async function maybeRepeatCompaction(context: Replica, revision: number): Promise<void> {
-  if (!context.machine.following.followsEtcd) return;
+async function maybeRepeatCompaction(replica: Replica, revision: number): Promise<void> {
+  if (!replica.machine.following.followsEtcd) return;
   const body = Buffer.from(encodeCompactionRequest({ revision, physical: false }));
-  await proposeInternal(context, CommandField.compaction, body);
+  await proposeInternal(replica, CommandField.compaction, body);
 }

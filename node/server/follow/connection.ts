@@ -208,13 +208,13 @@ export class Connection {
 }
 
 /** Rejects if the client has reached another cluster than the source. At the first contact, stores the source's cluster ID. */
-async function verifySource(context: Replica, client: Client, signal: AbortSignal): Promise<void> {
+async function verifySource(replica: Replica, client: Client, signal: AbortSignal): Promise<void> {
   const { header } = await client.maintenance.status({ signal });
   const found = header?.clusterId ?? 0n;
-  const { clusterId } = context.machine.following.record;
+  const { clusterId } = replica.machine.following.record;
   if (clusterId === 0n) {
     const begin = storedFollow({ clusterId: found });
-    await proposeChange(context, { action: FollowAction.identify, begin });
+    await proposeChange(replica, { action: FollowAction.identify, begin });
   } else if (clusterId !== found) {
     throw new QuorateError(
       "configuration",

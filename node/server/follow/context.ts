@@ -4,11 +4,10 @@
  */
 import type { LeaseManager } from "../../replica/consensus/lease-manager.ts";
 import type { Replica } from "../../replica/consensus/replica.ts";
-import type { Links } from "../../replica/peer/links.ts";
 import type { Freshness } from "./freshness.ts";
 
-export interface StandbyContext extends Replica {
+export interface StandbyContext {
+  readonly replica: Replica;
   readonly freshness: Freshness;
   readonly leases: LeaseManager;
-  readonly links: Links;
 }

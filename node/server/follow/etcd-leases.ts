@@ -28,13 +28,13 @@ const ENDED_TTL = 60;
 export type ListedBy = "anyMember" | "caughtUpMember";
 
 export class EtcdLeases {
-  readonly #context: Pick<Replica, "machine">;
+  readonly #replica: Pick<Replica, "machine">;
   readonly #client: Client;
   /** Leases that are proposed, and may not be applied yet. */
   readonly #proposed = new Set<bigint>();
 
-  constructor(context: Pick<Replica, "machine">, client: Client) {
-    this.#context = context;
+  constructor(replica: Pick<Replica, "machine">, client: Client) {
+    this.#replica = replica;
     this.#client = client;
   }
 
@@ -49,7 +49,7 @@ export class EtcdLeases {
 
   /** Returns what has to change so that this cluster has the same leases as etcd. */
   async difference(signal: AbortSignal, from: ListedBy): Promise<LeaseDifference> {
-    const { lessor } = this.#context.machine;
+    const { lessor } = this.#replica.machine;
     const idsHere = lessor.list();
     const idsInEtcd = await (from === "caughtUpMember"
       ? this.#listFromCaughtUpMember(signal)
@@ -93,7 +93,7 @@ export class EtcdLeases {
     ids: readonly bigint[],
     signal: AbortSignal,
   ): Promise<Map<bigint, StoredLease>> {
-    const { lessor } = this.#context.machine;
+    const { lessor } = this.#replica.machine;
     const unknown = [...new Set(ids)].filter((id) => !lessor.has(id) && !this.#proposed.has(id));
     const found = new Map<bigint, StoredLease>();
     for (let from = 0; from < unknown.length; from += CONCURRENT_REQUESTS_MAX) {

@@ -21,13 +21,13 @@ import { EtcdBucket } from "../../../src/etcd-files/layout.ts";
 import type { FollowedCommand } from "./source.ts";
 
 export class EtcdUsers {
-  readonly #context: Replica;
+  readonly #replica: Replica;
   readonly #client: Client;
   /** False once etcd has turned out to be too old for the RPC `AuthStatus`. */
   #etcdHasAuthStatus = true;
 
-  constructor(context: Replica, client: Client) {
-    this.#context = context;
+  constructor(replica: Replica, client: Client) {
+    this.#replica = replica;
     this.#client = client;
   }
 
@@ -35,7 +35,7 @@ export class EtcdUsers {
   async haveChanged(signal: AbortSignal): Promise<boolean> {
     if (!this.#etcdHasAuthStatus) return false;
     const status = await this.#client.auth.status({ signal }).catch(nullIfUnimplemented);
-    if (status !== null) return status.revision !== this.#context.machine.auth.revision;
+    if (status !== null) return status.revision !== this.#replica.machine.auth.revision;
     this.#etcdHasAuthStatus = false;
     return false;
   }
@@ -50,7 +50,7 @@ export class EtcdUsers {
    * Returns a command that replaces all users and roles with those of etcd. Briefly needs disk space for etcd's whole database.
    */
   async replacement(signal: AbortSignal): Promise<FollowedCommand> {
-    const path = join(this.#context.config.dataDir, "member", "followed.db");
+    const path = join(this.#replica.config.dataDir, "member", "followed.db");
     const file = await open(path, "w+", 0o600);
     try {
       // The removed file takes space only until it is closed, even if the process is killed.

@@ -34,17 +34,17 @@ async function setAlarm(
 
 /** Gives up a switch that an earlier leader left unfinished, and lets the source take writes again. */
 export async function clearAbandonedFreeze(
-  context: Replica,
+  replica: Replica,
   client: Client,
   signal: AbortSignal,
 ): Promise<void> {
-  const { freezeId } = context.machine.following.record;
-  if (context.machine.following.isSwitching) {
-    context.logger.warn({}, "a switch was interrupted: the followed cluster takes writes again");
-    await proposeChange(context, { action: FollowAction.thaw, freezeId });
+  const { freezeId } = replica.machine.following.record;
+  if (replica.machine.following.isSwitching) {
+    replica.logger.warn({}, "a switch was interrupted: the followed cluster takes writes again");
+    await proposeChange(replica, { action: FollowAction.thaw, freezeId });
   }
   // The record is read again, because the proposal above changes it.
-  const wasGivenUp = context.machine.following.record.thaws;
+  const wasGivenUp = replica.machine.following.record.thaws;
   if (wasGivenUp) await thawSource(client, freezeId, signal);
 }
 
@@ -56,16 +56,16 @@ export async function clearAbandonedFreeze(
  * late.
  */
 export async function findFreeze(
-  context: Replica,
+  replica: Replica,
   client: Client,
   signal: AbortSignal,
 ): Promise<bigint | null> {
-  const { freezeId, thaws: wasGivenUp } = context.machine.following.record;
+  const { freezeId, thaws: wasGivenUp } = replica.machine.following.record;
   const alarms = await client.maintenance.alarms({ signal });
   const freezes = alarms.filter(isFreeze).map(({ memberId }) => memberId);
   if (wasGivenUp && freezes.includes(freezeId)) await thawSource(client, freezeId, signal);
   // This cluster may have begun a new switch during the calls above, so both its earlier and its current ID count as its own.
-  const own = [freezeId, context.machine.following.record.freezeId];
+  const own = [freezeId, replica.machine.following.record.freezeId];
   const others = freezes.filter((id) => !own.includes(id));
   return others.toSorted((a, b) => Number(a - b))[0] ?? null;
 }

@@ -25,12 +25,14 @@ const WATCH_GRACE_MS = 3_000;
 /** Errors of `confirm` that say that no further change will arrive. */
 const FINAL_ERRORS: readonly ApiError[] = [FOLLOW_ERRORS.sourceFrozen, FOLLOW_ERRORS.diverged];
 
-interface FreshnessContext extends Replica {
+interface FreshnessContext {
+  readonly replica: Replica;
   readonly authenticator: Authenticator;
 }
 
 export class Freshness {
   readonly #context: FreshnessContext;
+  readonly #replica: Replica;
   /** Lets concurrent callers of `confirm` share one request to the leader. */
   readonly #catchUps: SharedAnswers<void>;
   /** This member had everything that the followed cluster had at this time. */
@@ -49,18 +51,19 @@ export class Freshness {
   /** `catchUp` asks the leader to fetch everything that the followed cluster has acknowledged. */
   constructor(context: FreshnessContext, catchUp: () => Promise<void>) {
     this.#context = context;
+    this.#replica = context.replica;
     this.#catchUps = new SharedAnswers(catchUp);
   }
 
   /** The age of this member's data; null if the age is unknown, or if the cluster follows no other one. */
   get ageMs(): number | null {
-    if (!this.#context.machine.following.isActive || !Number.isFinite(this.#asOfMs)) return null;
+    if (!this.#replica.machine.following.isActive || !Number.isFinite(this.#asOfMs)) return null;
     return performance.now() - this.#asOfMs;
   }
 
   /** Why this member must not answer serializable reads; null if it may. */
   get error(): ApiError | null {
-    const { config, machine } = this.#context;
+    const { config, machine } = this.#replica;
     const { maxStalenessMs } = config.follow;
     if (!Number.isFinite(maxStalenessMs) || !machine.following.isActive) return null;
     return (this.ageMs ?? Number.POSITIVE_INFINITY) > maxStalenessMs ? FOLLOW_ERRORS.stale : null;
@@ -82,7 +85,8 @@ export class Freshness {
 
   /** Ends the watches if that is due, and measures the age of the data again. Called once a second. */
   tick(): void {
-    const { authenticator, machine } = this.#context;
+    const { authenticator } = this.#context;
+    const { machine } = this.#replica;
     if (!machine.following.isActive) this.#finalError = null;
     if (this.#cutOffError() === null) this.#cutOffAtMs = Number.POSITIVE_INFINITY;
     else this.#cutOffAtMs = Math.min(this.#cutOffAtMs, performance.now());
@@ -95,17 +99,17 @@ export class Freshness {
 
   /** Returns why no more changes will arrive, or null if they still can. */
   #cutOffError(): ApiError | null {
-    const { alarms, following } = this.#context.machine;
+    const { alarms, following } = this.#replica.machine;
     if (alarms.isFrozen) return FOLLOW_ERRORS.frozen;
     return following.isActive ? this.#finalError : null;
   }
 
   #maybeMeasureAge(): void {
-    if (this.#isMeasuring || !this.#context.machine.following.isActive) return;
+    if (this.#isMeasuring || !this.#replica.machine.following.isActive) return;
     this.#isMeasuring = true;
     const askedAtMs = performance.now();
     this.confirm()
-      .then(() => linearize(this.#context))
+      .then(() => linearize(this.#replica))
       .then(
         () => {
           this.#asOfMs = askedAtMs;

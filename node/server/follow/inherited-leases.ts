@@ -11,6 +11,7 @@ import type { Client } from "../../../src/client/client.ts";
 import { connectToOtherCluster } from "./connection.ts";
 import type { StandbyContext } from "./context.ts";
 import { CONCURRENT_REQUESTS_MAX } from "./etcd-leases.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 
 const CHECK_EVERY_MS = 250;
 const BACKOFF: Backoff = { firstMs: 1_000, longestMs: 8_000 };
@@ -24,7 +25,7 @@ export async function keepInheritedLeases(
 ): Promise<void> {
   for (let failures = 1; !signal.aborted; failures++) {
     try {
-      await using client = await connectToOtherCluster(context.config.follow, signal);
+      await using client = await connectToOtherCluster(context.replica.config.follow, signal);
       await renewWhileLeasesRemain(context, client, signal);
       return;
     } catch {
@@ -41,11 +42,11 @@ async function renewWhileLeasesRemain(
 ): Promise<void> {
   const { header, leases } = await client.call(Lease.leaseLeases, {}, "read", { signal });
   // Stop if the endpoints now belong to another cluster than the etcd that was followed.
-  if (header?.clusterId !== context.machine.following.record.clusterId) return;
+  if (header?.clusterId !== context.replica.machine.following.record.clusterId) return;
   /** When to check each of etcd's leases next, by lease ID. */
   const nextCheckAtMs = new Map(leases.map(({ id }) => [id, 0]));
   while (nextCheckAtMs.size > 0) {
-    const due = findDueLeases(context, nextCheckAtMs);
+    const due = findDueLeases(context.replica, nextCheckAtMs);
     for (let from = 0; from < due.length; from += CONCURRENT_REQUESTS_MAX) {
       const batch = due.slice(from, from + CONCURRENT_REQUESTS_MAX);
       await Promise.all(batch.map((id) => maybeRenew(context, client, id, signal)));
@@ -56,7 +57,7 @@ async function renewWhileLeasesRemain(
 
 /** Returns the leases that are about to expire here. Schedules the next check of the others, and forgets those that ended. */
 function findDueLeases(
-  { machine }: StandbyContext,
+  { machine }: Replica,
   nextCheckAtMs: Map<bigint, number>,
 ): readonly bigint[] {
   const now = performance.now();
@@ -79,7 +80,7 @@ async function maybeRenew(
 ): Promise<void> {
   const ttlInEtcd = (await client.leases.timeToLive(id, { signal })).ttl;
   // A lease that has ended here in the meantime gets Infinity, so that it is not renewed.
-  const ttlHere = context.machine.lessor.timeToLive(id, performance.now())?.ttl ?? Infinity;
+  const ttlHere = context.replica.machine.lessor.timeToLive(id, performance.now())?.ttl ?? Infinity;
   // Both TTLs are rounded down, so the lease may last longer in etcd even if the numbers are equal.
   if (ttlInEtcd > 0 && ttlInEtcd >= ttlHere) await context.leases.renew(id);
 }

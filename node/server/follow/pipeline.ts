@@ -18,15 +18,15 @@ const BYTES_MAX = 8 * 1024 * 1024;
 export class Pipeline implements FollowedLog {
   /** Called once the followed cluster has begun to send its changes. */
   readonly onReading: () => void;
-  readonly #context: Pick<Replica, "loop" | "requestIds">;
+  readonly #replica: Pick<Replica, "loop" | "requestIds">;
   #pendingCommands = 0;
   #pendingBytes = 0;
   #failure: QuorateError | null = null;
   #nextProgress: PromiseWithResolvers<void> | null = null;
   readonly #failed: PromiseWithResolvers<never> = Promise.withResolvers();
 
-  constructor(context: Pick<Replica, "loop" | "requestIds">, onReading: () => void) {
-    this.#context = context;
+  constructor(replica: Pick<Replica, "loop" | "requestIds">, onReading: () => void) {
+    this.#replica = replica;
     this.onReading = onReading;
     // Prevents an unhandled rejection if nothing waits for `failed`.
     this.#failed.promise.catch(() => {});
@@ -74,7 +74,7 @@ export class Pipeline implements FollowedLog {
   }
 
   #propose({ field, body }: FollowedCommand): void {
-    const { loop, requestIds } = this.#context;
+    const { loop, requestIds } = this.#replica;
     const sequence = requestIds.next();
     const data = encodeCommand(requestIds.prefix, sequence, field, body, INTERNAL_ORIGIN);
     this.#pendingCommands++;

@@ -24,15 +24,15 @@ const WRITES_MAX = BUMP_REVISION / 2;
  * Freezes the cluster at --follow-endpoints and returns true. Returns false if that cluster is not the predecessor. Rejects if it
  * does not answer, or rejects a request.
  */
-export async function freezePredecessor(context: Replica, signal: AbortSignal): Promise<boolean> {
-  await using client = await connectToOtherCluster(context.config.follow, signal);
-  if (!wasReplaced(context, await readStanding(client, signal))) return false;
-  if (!(await hasPredecessorHistory(context, client, signal))) return false;
-  const { identity, machine } = context;
+export async function freezePredecessor(replica: Replica, signal: AbortSignal): Promise<boolean> {
+  await using client = await connectToOtherCluster(replica.config.follow, signal);
+  if (!wasReplaced(replica, await readStanding(client, signal))) return false;
+  if (!(await hasPredecessorHistory(replica, client, signal))) return false;
+  const { identity, machine } = replica;
   const id = freezeIdOf(roleOf(identity.clusterId, machine.following.record, false));
   await freezeSource(client, id, signal);
   // The alarm is unconditional, and the other cluster may have changed its role while the request was under way.
-  if (wasReplaced(context, await readStanding(client, signal))) return true;
+  if (wasReplaced(replica, await readStanding(client, signal))) return true;
   await thawSource(client, id, signal);
   return false;
 }
@@ -45,14 +45,14 @@ function wasReplaced({ identity, machine }: Replica, other: Standing): boolean {
 
 /** Whether the other cluster has what this one had at the takeover, and nothing that this one has written since. */
 async function hasPredecessorHistory(
-  context: Replica,
+  replica: Replica,
   client: Client,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { endedRevision } = context.machine.following.record;
+  const { endedRevision } = replica.machine.following.record;
   const { revision } = await client.kv.range("\0", { countOnly: true, signal });
-  if (!(await hasInheritedKeys(context, client, revision, signal))) return false;
-  for (const own of await sampleWritten(context.machine.store, endedRevision, revision)) {
+  if (!(await hasInheritedKeys(replica, client, revision, signal))) return false;
+  for (const own of await sampleWritten(replica.machine.store, endedRevision, revision)) {
     const { row } = await readThere(client, own.key, own.modRevision, signal);
     if (row !== null && isSameVersion(own, row)) return false;
   }
@@ -61,13 +61,13 @@ async function hasPredecessorHistory(
 
 /** Whether the other cluster, which is at `revision`, has had the keys that this one has inherited. */
 async function hasInheritedKeys(
-  context: Replica,
+  replica: Replica,
   client: Client,
   revision: number,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { endedRevision, source } = context.machine.following.record;
-  const inherited = await sampleInherited(context.machine.store, endedRevision);
+  const { endedRevision, source } = replica.machine.following.record;
+  const inherited = await sampleInherited(replica.machine.store, endedRevision);
   if (inherited.length === 0) return true;
   // All of these keys existed at this revision, and the unchanged ones had their present version.
   const sharedRevision = Math.max(

@@ -16,6 +16,7 @@ import { proposeInternal } from "../../replica/consensus/propose.ts";
 import type { Connection } from "./connection.ts";
 import type { StandbyContext } from "./context.ts";
 import { findFreeze } from "./freeze.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 
 /** How long to wait for the followed cluster's answer. The wait is short, because that cluster is probably lost. */
 const ANSWER_MS_MAX = 1_000;
@@ -37,25 +38,26 @@ export async function promote(
   connection: Connection | null,
   wasReplaced: boolean,
 ): Promise<Pick<FollowPromoteResponse, "revision" | "raisedRevision" | "warnings">> {
-  if (connection !== null) await assertNoRival(context, connection);
+  const { replica } = context;
+  if (connection !== null) await assertNoRival(replica, connection);
   // The followed cluster's ID is stored at the first contact.
-  const hasReachedFollowed = context.machine.following.record.clusterId !== 0n;
+  const hasReachedFollowed = replica.machine.following.record.clusterId !== 0n;
   const warnings = [
     hasReachedFollowed ? NOT_FROZEN_WARNING : NEVER_REACHED_WARNING,
     ...(wasReplaced ? [REPLACED_WARNING] : []),
   ];
   // The entry carries the number, so that no member reads its own clock.
-  const bumpRevision = bumpAt(context.machine.store.revision, Date.now());
+  const bumpRevision = bumpAt(replica.machine.store.revision, Date.now());
   const body = Buffer.from(encodePromotion({ bumpRevision }));
-  const reply = await proposeInternal(context, CommandField.promotion, body);
+  const reply = await proposeInternal(replica, CommandField.promotion, body);
   if (reply.kind === "error") throw toError(reply.error);
   return { revision: reply.revision - bumpRevision, raisedRevision: reply.revision, warnings };
 }
 
 /** Rejects if the followed cluster still answers, and reports that another standby has frozen it in order to take over. */
-async function assertNoRival(context: StandbyContext, { client }: Connection): Promise<void> {
+async function assertNoRival(replica: Replica, { client }: Connection): Promise<void> {
   const timeout = AbortSignal.timeout(ANSWER_MS_MAX);
-  const rival = await findFreeze(context, client, timeout).catch(() => null);
+  const rival = await findFreeze(replica, client, timeout).catch(() => null);
   if (rival === null) return;
   throw new QuorateError(
     "failedPrecondition",

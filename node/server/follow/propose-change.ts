@@ -11,11 +11,11 @@ import type { Replica } from "../../replica/consensus/replica.ts";
 
 /** Proposes a change to how this cluster follows the other one. Rejects if the state machine rejects the change. */
 export async function proposeChange(
-  context: Replica,
+  replica: Replica,
   change: Partial<FollowChange>,
 ): Promise<void> {
   const body = Buffer.from(encodeFollowChange(followChange(change)));
-  const reply = await proposeInternal(context, CommandField.follow, body);
+  const reply = await proposeInternal(replica, CommandField.follow, body);
   if (reply.kind === "error") throw toError(reply.error);
 }
 

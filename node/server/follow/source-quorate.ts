@@ -31,20 +31,20 @@ import {
 const ACKNOWLEDGE_EVERY_MS = 1_000;
 
 export class QuorateSource implements Source {
-  readonly #context: Replica;
+  readonly #replica: Replica;
   readonly #client: Client;
   /** Resolves once the stream of the source's log is open. */
   readonly #reader: PromiseWithResolvers<LogReader> = Promise.withResolvers();
   #revision = 0;
 
-  constructor(context: Replica, client: Client) {
-    this.#context = context;
+  constructor(replica: Replica, client: Client) {
+    this.#replica = replica;
     this.#client = client;
     this.#reader.promise.catch(() => {}); // `read` reports the same error, so this rejection needs no handling
   }
 
   get applied(): number {
-    return this.#context.machine.following.record.index;
+    return this.#replica.machine.following.record.index;
   }
 
   get revision(): number {
@@ -76,7 +76,7 @@ export class QuorateSource implements Source {
   }
 
   async #open(signal: AbortSignal): Promise<LogReader> {
-    const { identity, machine } = this.#context;
+    const { identity, machine } = this.#replica;
     const { clusterId, index, term } = machine.following.record;
     const position = { clusterId, fromIndex: index + 1, previousTerm: term };
     try {
@@ -110,7 +110,7 @@ export class QuorateSource implements Source {
    */
   async #wasDenied(command: Command, log: FollowedLog): Promise<boolean> {
     await log.drain();
-    const { auth, authorizer } = this.#context.machine;
+    const { auth, authorizer } = this.#replica.machine;
     return auth.enabled && authorizer.checkRoot(command) !== null;
   }
 }

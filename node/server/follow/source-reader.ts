@@ -29,6 +29,7 @@ import type { Connection } from "./connection.ts";
 import type { StandbyContext } from "./context.ts";
 import { SourceGoneError } from "./source.ts";
 import { Staleness } from "./staleness.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 
 const RETRY_MS = 1_000;
 /** The pause between attempts if the source no longer has the changes that this cluster needs. Only an administrator can help. */
@@ -49,6 +50,7 @@ const BEHIND_MS = 60_000;
 /** Every member has one, but only the leader's can answer requests. The RPC handlers add the `header` field to its responses. */
 export class SourceReader {
   readonly #context: StandbyContext;
+  readonly #replica: Replica;
   /** Aborts the reading; null while this member does not read the source. */
   #readingController: AbortController | null = null;
   /** Resolves once the most recently started reading has stopped. */
@@ -76,11 +78,12 @@ export class SourceReader {
 
   constructor(context: StandbyContext) {
     this.#context = context;
+    this.#replica = context.replica;
   }
 
   /** Logs a change in how this cluster follows, and starts or stops the reading. Called when an entry has made such a change. */
   onChange({ clusterId, state, reason }: Readonly<StoredFollow>): void {
-    const { logger } = this.#context;
+    const { logger } = this.#replica;
     const source = clusterId.toString(16);
     if (state === FollowState.diverged)
       logger.error({ source, reason }, "data no longer matches the followed cluster");
@@ -94,11 +97,11 @@ export class SourceReader {
    * or lost leadership, and when the cluster's `FollowState` may have changed.
    */
   update(): void {
-    const { state, freezeId } = this.#context.machine.following.record;
+    const { state, freezeId } = this.#replica.machine.following.record;
     // A cluster has diverged if the source has sent something that does not fit its data. Such a cluster reads no more. It still
     // connects once, to clear the freeze that its last switch may have left.
     const mayHaveFrozen = state === FollowState.diverged && freezeId !== 0n;
-    const isNeeded = this.#context.isLeader() && (state === FollowState.following || mayHaveFrozen);
+    const isNeeded = this.#replica.isLeader() && (state === FollowState.following || mayHaveFrozen);
     if (!isNeeded) this.stop();
     else if (this.#readingController === null) this.#startReading();
   }
@@ -124,8 +127,8 @@ export class SourceReader {
   /** How old this cluster's data is, in milliseconds; null if that is unknown, and on members that do not lead. */
   get lagMs(): number | null {
     if (this.#readingController === null) return null;
-    const { followsEtcd, record } = this.#context.machine.following;
-    const appliedPosition = followsEtcd ? this.#context.machine.store.revision : record.index;
+    const { followsEtcd, record } = this.#replica.machine.following;
+    const appliedPosition = followsEtcd ? this.#replica.machine.store.revision : record.index;
     const asOfMs = this.#staleness.asOfMs(appliedPosition);
     return Number.isFinite(asOfMs) ? performance.now() - asOfMs : null;
   }
@@ -134,7 +137,7 @@ export class SourceReader {
   get sourceRevision(): number {
     const reported = this.#connection?.source.revision ?? this.#lastSourceRevision;
     // This cluster has the source's revisions, and may have applied newer ones since the source has reported its own.
-    return reported === 0 ? 0 : Math.max(reported, this.#context.machine.store.revision);
+    return reported === 0 ? 0 : Math.max(reported, this.#replica.machine.store.revision);
   }
 
   /**
@@ -142,8 +145,8 @@ export class SourceReader {
    * changes that this cluster needs. Null if all is well, or if this member does not lead.
    */
   get trouble(): EventCauses["following"] | null {
-    const { state } = this.#context.machine.following.record;
-    if (state === FollowState.off || !this.#context.isLeader()) return null;
+    const { state } = this.#replica.machine.following.record;
+    if (state === FollowState.off || !this.#replica.isLeader()) return null;
     if (state === FollowState.diverged) return "diverged";
     if (this.#failure instanceof SourceGoneError) return "outrun";
     if (this.#isSourceReplaced()) return "replaced";
@@ -157,7 +160,7 @@ export class SourceReader {
    * a snapshot of the source.
    */
   async status(): Promise<FollowStatusResponse> {
-    const follow = this.#context.machine.following.record;
+    const follow = this.#replica.machine.following.record;
     if (follow.state === FollowState.off) return followStatusResponse({ follow, lagMs: -1 });
     // This call is made only because it asks the source for its position, which refreshes `lagMs` and `sourceRevision`. An error
     // can be ignored here, because `#failure` reports it.
@@ -180,7 +183,7 @@ export class SourceReader {
     const { switchOver } = await import("./switch.ts");
     // Check again, because another switch may have started, or the following may have ended, during the waits.
     this.#assertMayTakeOver();
-    this.#switching = switchOver(this.#context, connection, this.lastEqualComparison, maxFreezeMs);
+    this.#switching = switchOver(this.#replica, connection, this.lastEqualComparison, maxFreezeMs);
     try {
       return await this.#switching;
     } finally {
@@ -203,7 +206,7 @@ export class SourceReader {
 
   /** Resolves once everything is applied here that the followed cluster had acknowledged before the call. */
   async catchUp(): Promise<void> {
-    const { isActive, record } = this.#context.machine.following;
+    const { isActive, record } = this.#replica.machine.following;
     if (!isActive) return;
     if (record.state === FollowState.diverged) throw toError(FOLLOW_ERRORS.diverged);
     const limit = AbortSignal.timeout(CATCH_UP_MS_MAX);
@@ -213,7 +216,7 @@ export class SourceReader {
     const hasCaughtUp = answer === true;
     const isFrozenByRival = answer === false;
     // A cluster that has just taken over no longer needs the source.
-    if (hasCaughtUp || !this.#context.machine.following.isActive) return;
+    if (hasCaughtUp || !this.#replica.machine.following.isActive) return;
     const isReplaced = isFrozenByRival || this.#isSourceReplaced();
     throw toError(isReplaced ? FOLLOW_ERRORS.sourceFrozen : FOLLOW_ERRORS.unreachable);
   }
@@ -229,7 +232,7 @@ export class SourceReader {
 
   /** The ID of another cluster's freeze of the source, as found by asking the source or in its log; null if none is known. */
   get #rivalFreeze(): bigint | null {
-    return this.#reportedRivalFreeze ?? this.#context.machine.following.rivalFreezeId;
+    return this.#reportedRivalFreeze ?? this.#replica.machine.following.rivalFreezeId;
   }
 
   /** Reverses the roles after a switch: makes this cluster, the former primary, follow the one that has taken over from it. */
@@ -252,7 +255,7 @@ export class SourceReader {
 
   /** Throws unless a switch or a promotion may start: this cluster must follow another one, and no switch may be running. */
   #assertMayTakeOver(): void {
-    if (!this.#context.machine.following.isActive) throw toError(FOLLOW_ERRORS.notFollowing);
+    if (!this.#replica.machine.following.isActive) throw toError(FOLLOW_ERRORS.notFollowing);
     if (this.#switching !== null) throw toError(FOLLOW_ERRORS.switching);
   }
 
@@ -279,7 +282,7 @@ export class SourceReader {
     const { Connection } = await import("./connection.ts");
     const connection = await Connection.open(
       {
-        context: this.#context,
+        context: this.#replica,
         staleness: this.#staleness,
         onReading: () => this.#onReading(),
         onCompared: (comparison) => this.#onCompared(comparison),
@@ -289,7 +292,7 @@ export class SourceReader {
       },
       signal,
     );
-    if (this.#context.machine.following.record.state === FollowState.diverged) {
+    if (this.#replica.machine.following.record.state === FollowState.diverged) {
       // The connection was needed only to clear an abandoned freeze, which `Connection.open` has done.
       connection.client.close();
       if (!signal.aborted) this.stop();
@@ -306,20 +309,20 @@ export class SourceReader {
 
   #onReading(): void {
     this.#failure = null;
-    const { revision } = this.#context.machine.store;
-    this.#context.logger.info({ revision }, "connected to the followed cluster");
+    const { revision } = this.#replica.machine.store;
+    this.#replica.logger.info({ revision }, "connected to the followed cluster");
   }
 
   #onFailure(thrown: unknown): void {
     const error = thrown instanceof Error ? thrown : QuorateError.from(thrown);
     this.failureCount++;
     if (error.message !== this.#failure?.message)
-      this.#context.logger.warn({ reason: error.message }, "cannot read the followed cluster");
+      this.#replica.logger.warn({ reason: error.message }, "cannot read the followed cluster");
     this.#failure = error;
   }
 
   #onCompared(comparison: Comparison): void {
-    const { logger } = this.#context;
+    const { logger } = this.#replica;
     this.#comparison = comparison;
     if (comparison.kind === "equal") {
       this.lastEqualComparison = { revision: comparison.revision, unixMs: Date.now() };
@@ -337,7 +340,7 @@ export class SourceReader {
 
   /** Returns the most important reason why following does not work, or "" if there is none. */
   #describeProblem(): string {
-    const { state, reason } = this.#context.machine.following.record;
+    const { state, reason } = this.#replica.machine.following.record;
     if (state === FollowState.diverged) return reason;
     if (this.#failure !== null) return this.#failure.message;
     if (this.#comparison?.kind === "different") return this.#comparison.reason;

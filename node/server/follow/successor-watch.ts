@@ -24,6 +24,7 @@ import { linearize } from "../../replica/consensus/propose.ts";
 import { raiseAlarm } from "../../replica/consensus/raise-alarm.ts";
 import type { StandbyContext } from "./context.ts";
 import { freezeIdOf, isRival, isSuccessor } from "./role.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 
 const ASK_EVERY_MS = 5_000;
 /** The pause while the other cluster is unreachable. It may take writes as soon as it is back. */
@@ -51,6 +52,7 @@ export class SuccessorWatch {
   /** Why the other cluster may take writes, too; null if there is no such doubt, and on members that do not lead. */
   doubt: Doubt | null = null;
   readonly #context: StandbyContext;
+  readonly #replica: Replica;
   /** Aborts the watching; null while this member does not watch. */
   #watching: AbortController | null = null;
   /** Aborts the check at the start; null once that is over, or if there is no other cluster. */
@@ -60,6 +62,7 @@ export class SuccessorWatch {
 
   constructor(context: StandbyContext) {
     this.#context = context;
+    this.#replica = context.replica;
   }
 
   /** Whether this member has just started, and has yet to find out whether another cluster has taken over. */
@@ -68,7 +71,7 @@ export class SuccessorWatch {
   }
 
   start(): void {
-    if (this.#context.config.follow.endpoints.length === 0) return;
+    if (this.#replica.config.follow.endpoints.length === 0) return;
     this.#starting = new AbortController();
     void this.#checkAtStart(this.#starting.signal);
   }
@@ -78,9 +81,9 @@ export class SuccessorWatch {
    * this member gains or loses leadership, and when this cluster starts or stops following.
    */
   update(): void {
-    const { config, machine } = this.#context;
+    const { config, machine } = this.#replica;
     const hasOther = config.follow.endpoints.length > 0;
-    const isNeeded = this.#context.isLeader() && hasOther && !machine.following.isActive;
+    const isNeeded = this.#replica.isLeader() && hasOther && !machine.following.isActive;
     if (!isNeeded) this.#stopWatching();
     else if (this.#watching === null) {
       this.#watching = new AbortController();
@@ -113,7 +116,7 @@ export class SuccessorWatch {
   async #checkAtStart(signal: AbortSignal): Promise<void> {
     const context = this.#context;
     // An answer from before this cluster had a quorum could be outdated when the first write arrives.
-    await untilDone(signal, () => linearize(context));
+    await untilDone(signal, () => linearize(context.replica));
     const other = await this.#askAtStart(signal).catch(() => null);
     if (other !== null)
       await untilDone(signal, async () => {
@@ -121,12 +124,12 @@ export class SuccessorWatch {
       });
     this.#starting = null;
     // The next cycle releases the calls that were held.
-    if (!signal.aborted) context.loop.schedule();
+    if (!signal.aborted) context.replica.loop.schedule();
   }
 
   /** Returns the other cluster's role, or null if this cluster takes no writes anyway. */
   async #askAtStart(signal: AbortSignal): Promise<FollowRoleResponse | null> {
-    const { config, machine } = this.#context;
+    const { config, machine } = this.#replica;
     if (machine.following.isActive || machine.alarms.isFrozen) return null;
     const { askRole } = await import("./successor.ts");
     const limit = AbortSignal.timeout(FIRST_ANSWER_MS_MAX);
@@ -154,13 +157,13 @@ export class SuccessorWatch {
 
   /** Asks the other cluster once, and freezes the one of the two that was replaced. Returns the doubt, if any. */
   async #ask(signal: AbortSignal): Promise<Doubt | null> {
-    const { config, identity } = this.#context;
-    if (this.#context.machine.alarms.isFrozen) return null;
+    const { config, identity } = this.#replica;
+    if (this.#replica.machine.alarms.isFrozen) return null;
     // Imported here, because it loads the gRPC client, which other members do not need.
     const { askRole } = await import("./successor.ts");
     const other = await askRole(config.follow, signal);
     if (!(await this.#takesWrites(signal))) return null;
-    const { record } = this.#context.machine.following;
+    const { record } = this.#replica.machine.following;
     if (isSuccessor(other, identity.clusterId, record)) {
       await this.#maybeYieldTo(other);
       return null;
@@ -176,18 +179,18 @@ export class SuccessorWatch {
    * cluster for a successor.
    */
   async #takesWrites(signal: AbortSignal): Promise<boolean> {
-    await linearize(this.#context);
-    const { alarms, following } = this.#context.machine;
+    await linearize(this.#replica);
+    const { alarms, following } = this.#replica.machine;
     return !signal.aborted && !alarms.isFrozen && !following.isActive;
   }
 
   /** Freezes this cluster if `other` is its successor. */
   async #maybeYieldTo(other: FollowRoleResponse): Promise<void> {
-    const { identity, logger, machine } = this.#context;
+    const { identity, logger, machine } = this.#replica;
     if (!isSuccessor(other, identity.clusterId, machine.following.record)) return;
     const successorId = other.clusterId.toString(16);
     // A freeze is a CORRUPT alarm with the freeze's ID in place of a member's: see src/api/freeze-alarm.ts.
-    await raiseAlarm(this.#context, AlarmType.corrupt, freezeIdOf(other));
+    await raiseAlarm(this.#replica, AlarmType.corrupt, freezeIdOf(other));
     logger.error(
       { by: successorId },
       "another cluster has taken over from this one, which is frozen now",
@@ -205,14 +208,14 @@ export class SuccessorWatch {
     if (performance.now() < this.#examineAtMs) return stranger;
     try {
       const { freezePredecessor } = await import("./predecessor.ts");
-      if (!(await freezePredecessor(this.#context, signal))) {
+      if (!(await freezePredecessor(this.#replica, signal))) {
         this.#examineAtMs = performance.now() + EXAMINE_AGAIN_MS;
         return stranger;
       }
     } catch (error) {
       return doubt(QuorateError.from(error).message);
     }
-    this.#context.logger.warn({ cluster }, "froze the cluster that this one has taken over from");
+    this.#replica.logger.warn({ cluster }, "froze the cluster that this one has taken over from");
     return null;
   }
 
@@ -220,7 +223,7 @@ export class SuccessorWatch {
   #doubtOf(error: unknown): Doubt | null {
     const { code, message } = error instanceof ClientError ? error : QuorateError.from(error);
     const text = `cannot tell whether the cluster at --follow-endpoints takes writes, too: ${message}`;
-    const { source, freezeId: id } = this.#context.machine.following.record;
+    const { source, freezeId: id } = this.#replica.machine.following.record;
     const tookOverInSwitch = id !== 0n;
     // A switch, unlike a promotion, has frozen the other cluster. After a switch from etcd, it is no reason for doubt if etcd is
     // gone while --follow-endpoints is still set.
@@ -229,7 +232,7 @@ export class SuccessorWatch {
   }
 
   #setDoubt(doubt: Doubt | null): void {
-    const { logger } = this.#context;
+    const { logger } = this.#replica;
     if (doubt !== null && doubt.kind !== this.doubt?.kind) {
       const level = doubt.kind === "unreachable" ? "warn" : "error";
       logger[level]({ reason: doubt.text }, "another cluster may take writes, too");

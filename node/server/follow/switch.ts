@@ -51,13 +51,13 @@ const FROZEN_ETCD_WARNING =
  * the freeze.
  */
 export async function switchOver(
-  context: Replica,
+  replica: Replica,
   connection: Connection,
   lastEqual: { readonly unixMs: number } | null,
   maxFreezeMs: number,
 ): Promise<FollowSwitchResponse> {
   // A rival is the ID of a freeze that another standby has raised at the source.
-  const rival = await findFreeze(context, connection.client, AbortSignal.timeout(ANSWER_MS_MAX));
+  const rival = await findFreeze(replica, connection.client, AbortSignal.timeout(ANSWER_MS_MAX));
   if (rival !== null)
     throw preconditionError(`${describeRivalFreeze(rival)}: only one cluster takes over`);
   await assertUpToDate(connection);
@@ -68,27 +68,27 @@ export async function switchOver(
   await connection.log.add(unreported ?? []);
   await assertUpToDate(connection); // again, because those steps may have taken minutes
   const id = freezeId(randomInt(2 ** 32));
-  await proposeChange(context, { action: FollowAction.freeze, freezeId: id });
+  await proposeChange(replica, { action: FollowAction.freeze, freezeId: id });
   const frozenAtMs = performance.now();
   // This signal aborts the takeover when the freeze has lasted too long.
   const limit = AbortSignal.timeout(maxFreezeMs);
   try {
-    await unlessAborted(limit, takeOver(context, connection, { id, comparesWhileFrozen }, limit));
+    await unlessAborted(limit, takeOver(replica, connection, { id, comparesWhileFrozen }, limit));
   } catch (thrown) {
     // This rejects, unless the switch has completed after all.
-    await giveUpUnlessCompleted(context, connection, id, reasonOf(thrown, limit, maxFreezeMs));
+    await giveUpUnlessCompleted(replica, connection, id, reasonOf(thrown, limit, maxFreezeMs));
   }
   const refusedMs = Math.ceil(performance.now() - frozenAtMs);
-  const { revision } = context.machine.store;
-  context.logger.info({ refusedMs, revision }, "switch completed; this cluster now accepts writes");
+  const { revision } = replica.machine.store;
+  replica.logger.info({ refusedMs, revision }, "switch completed; this cluster now accepts writes");
   const warnings =
-    context.machine.following.record.source === FollowSource.etcd ? [FROZEN_ETCD_WARNING] : [];
+    replica.machine.following.record.source === FollowSource.etcd ? [FROZEN_ETCD_WARNING] : [];
   return followSwitchResponse({ refusedMs, revision, warnings });
 }
 
 /** Freezes the source, applies its last changes, checks that both clusters have the same data, and ends the following. */
 async function takeOver(
-  context: Replica,
+  replica: Replica,
   connection: Connection,
   { id, comparesWhileFrozen }: { readonly id: bigint; readonly comparesWhileFrozen: boolean },
   limit: AbortSignal,
@@ -96,21 +96,21 @@ async function takeOver(
   const { client, log, source } = connection;
   await freezeSource(client, id, limit);
   await Promise.all([
-    awaitOnlyFreeze(context, connection, id, limit),
-    assertSourceFollowsNoCluster(context, connection, limit),
+    awaitOnlyFreeze(replica, connection, id, limit),
+    assertSourceFollowsNoCluster(replica, connection, limit),
     // Waits until this cluster has applied every write that the source has acknowledged.
     connection.awaitSourcePosition(limit),
   ]);
   // Add the changes that the source's stream does not report: the last changes to etcd's leases.
   await log.add((await source.remainder?.(limit)) ?? []);
   await log.drain();
-  const { revision } = context.machine.store;
+  const { revision } = replica.machine.store;
   if (revision !== source.revision)
     throw dataDiffersError(differentRevisions(revision, source.revision));
   const comparison = comparesWhileFrozen ? await connection.compare(limit) : null;
   if (comparison?.kind === "different") throw dataDiffersError(comparison);
   limit.throwIfAborted();
-  await proposeChange(context, { action: FollowAction.end, freezeId: id });
+  await proposeChange(replica, { action: FollowAction.end, freezeId: id });
 }
 
 /**
@@ -118,14 +118,14 @@ async function takeOver(
  * one with the higher ID gives up and the other one waits for that, so that they do not both fail.
  */
 async function awaitOnlyFreeze(
-  context: Replica,
+  replica: Replica,
   { client }: Connection,
   id: bigint,
   limit: AbortSignal,
 ): Promise<void> {
   const endMs = performance.now() + RIVAL_MS_MAX;
   for (;;) {
-    const rival = await findFreeze(context, client, limit);
+    const rival = await findFreeze(replica, client, limit);
     if (rival === null) return;
     if (rival < id || performance.now() >= endMs)
       throw new QuorateError("aborted", describeRivalFreeze(rival));
@@ -157,16 +157,16 @@ function dataDiffersError({ reason }: { readonly reason: string }): QuorateError
  * happened.
  */
 async function giveUpUnlessCompleted(
-  context: Replica,
+  replica: Replica,
   { client }: Connection,
   id: bigint,
   reason: string,
 ): Promise<void> {
   try {
-    await proposeChange(context, { action: FollowAction.thaw, freezeId: id });
+    await proposeChange(replica, { action: FollowAction.thaw, freezeId: id });
   } catch (error) {
     // The proposal also fails if the entry that ends the following was committed first.
-    if (await hasSwitchCompleted(context, id)) return;
+    if (await hasSwitchCompleted(replica, id)) return;
     throw new QuorateError(
       "unavailable",
       `quorate: the switch was interrupted (${reason}). Unless it has already completed, the next leader of this cluster will cancel it: check the follow status`,
@@ -184,9 +184,9 @@ async function giveUpUnlessCompleted(
 }
 
 /** Whether the switch with this ID has completed. Rejects if this member cannot reach a quorum. */
-async function hasSwitchCompleted(context: Replica, id: bigint): Promise<boolean> {
-  await linearize(context);
-  const { isActive, record } = context.machine.following;
+async function hasSwitchCompleted(replica: Replica, id: bigint): Promise<boolean> {
+  await linearize(replica);
+  const { isActive, record } = replica.machine.following;
   return !isActive && record.freezeId === id;
 }
 

@@ -26,6 +26,13 @@ export interface Progress {
 
 /** The parts of a running member that the report needs. */
 export interface LiveMember {
+  readonly replica: ReportedReplica;
+  readonly health: { readonly impairment: Impairment | null };
+  /** `withheld` says why this member must not serve its data; null if it may. */
+  readonly states: { readonly own: MemberState; readonly withheld: string | null };
+}
+
+interface ReportedReplica {
   readonly identity: Identity;
   readonly config: MemoryBudgets;
   readonly machine: {
@@ -39,9 +46,6 @@ export interface LiveMember {
   readonly wal: { lastIndex(): number; term(index: number): number | null };
   /** `refusal` returns why this member's peers reject it, if too many do for it to be part of a quorum; otherwise "". */
   readonly links: { refusal(): string };
-  readonly health: { readonly impairment: Impairment | null };
-  /** `withheld` says why this member must not serve its data; null if it may. */
-  readonly states: { readonly own: MemberState; readonly withheld: string | null };
   leader(): bigint;
 }
 
@@ -88,7 +92,7 @@ export class BootStatus {
     const member = this.#member;
     if (member === null) return this.#reason;
     if (member.states.withheld != null) return member.states.withheld;
-    if (member.leader() === NO_MEMBER) return explainMissingLeader(member);
+    if (member.replica.leader() === NO_MEMBER) return explainMissingLeader(member);
     const { impairment } = member.health;
     return impairment === null ? this.#reason : describeImpairment(impairment);
   }
@@ -121,15 +125,15 @@ export class BootStatus {
   keepLastState(reason: string): void {
     if (this.#member === null) return;
     this.#reason = reason;
-    this.identify(this.#member.identity, progressOf(this.#member));
+    this.identify(this.#member.replica.identity, progressOf(this.#member.replica));
     this.#member = null;
   }
 
   report(): BootReport {
     const member = this.#member;
-    const identity = member?.identity ?? this.#identity;
-    const leader = member?.leader() ?? NO_MEMBER;
-    const refusal = leader === NO_MEMBER ? (member?.links.refusal() ?? "") : "";
+    const identity = member?.replica.identity ?? this.#identity;
+    const leader = member?.replica.leader() ?? NO_MEMBER;
+    const refusal = leader === NO_MEMBER ? (member?.replica.links.refusal() ?? "") : "";
     const copy = this.progressOfCopy?.report(performance.now()) ?? null;
     return {
       phase: this.#phase,
@@ -141,7 +145,7 @@ export class BootStatus {
       clusterId: identity?.clusterId.toString(16) ?? null,
       incarnation: identity?.fenceIncarnation ?? null,
       usedNonce: identity?.usedNonce ?? null,
-      ...(member === null ? this.#progress : progressOf(member)),
+      ...(member === null ? this.#progress : progressOf(member.replica)),
       leader: leader === NO_MEMBER ? null : leader.toString(16),
       ...(refusal === "" ? {} : { refusal }),
       ...(member?.health.impairment == null ? {} : { isImpaired: true }),
@@ -149,20 +153,20 @@ export class BootStatus {
       ...(this.copyOf === null ? {} : { copyOf: this.copyOf }),
       ...(copy === null ? {} : { copy }),
       tls: { client: this.#tls.client.material.inUse, peer: this.#tls.peer.material.inUse },
-      ...(member === null ? {} : { memory: memoryOf(member), needs: OWN_RELEASE.writes }),
+      ...(member === null ? {} : { memory: memoryOf(member.replica), needs: OWN_RELEASE.writes }),
     };
   }
 }
 
 function explainMissingLeader(member: LiveMember): string {
-  const refusal = member.links.refusal();
+  const refusal = member.replica.links.refusal();
   return refusal === ""
-    ? `there is no leader${dnsProblemOf(member)}`
+    ? `there is no leader${dnsProblemOf(member.replica)}`
     : `its peers refuse this member: ${refusal}`;
 }
 
 /** Returns a clause that names a peer whose host name does not resolve, to append to a reason; "" if all names resolve. */
-function dnsProblemOf({ identity, machine }: LiveMember): string {
+function dnsProblemOf({ identity, machine }: ReportedReplica): string {
   const peers = machine.members.list().filter(({ id }) => id !== identity.memberId);
   const hosts = peers.flatMap(({ peerUrls }) =>
     peerUrls.map((url) => dialHost(parseHostUrl(url)?.hostname ?? "")),
@@ -173,7 +177,7 @@ function dnsProblemOf({ identity, machine }: LiveMember): string {
   return unknownHost === undefined ? "" : `, and DNS has no record for ${unknownHost}`;
 }
 
-function memoryOf({ config, machine }: LiveMember): MemoryReport {
+function memoryOf({ config, machine }: ReportedReplica): MemoryReport {
   return buildMemoryReport(
     config,
     machine.store.indexSize(machine.lessor.keyCount),
@@ -182,7 +186,7 @@ function memoryOf({ config, machine }: LiveMember): MemoryReport {
   );
 }
 
-function progressOf({ wal, machine }: LiveMember): Progress {
+function progressOf({ wal, machine }: ReportedReplica): Progress {
   const lastIndex = wal.lastIndex();
   return { lastIndex, lastTerm: wal.term(lastIndex), appliedIndex: machine.appliedIndex };
 }

@@ -9,6 +9,7 @@ import { NO_MEMBER } from "../../../src/raft/types.ts";
 import { linearize } from "../../replica/consensus/propose.ts";
 import type { Replica } from "../../replica/consensus/replica.ts";
 import type { Freshness } from "../follow/freshness.ts";
+import type { States } from "../../replica/consensus/states.ts";
 
 const TEXT = { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" };
 const JSON_TYPE = { "content-type": "application/json" };
@@ -19,26 +20,28 @@ export interface StuckWork {
   readonly reason: string | null;
 }
 
-export interface HealthContext extends Replica {
+export interface HealthContext {
+  readonly replica: Replica;
   readonly freshness: Freshness;
+  readonly states: States;
 }
 
 type Check = (context: HealthContext, stuck: StuckWork) => Promise<void>;
 
 const CHECKS: Readonly<Record<string, Check>> = {
   data_corruption: async (context) => {
-    if (context.machine.alarms.isRaised(AlarmType.corrupt))
+    if (context.replica.machine.alarms.isRaised(AlarmType.corrupt))
       throw new Error("alarm activated: CORRUPT");
     if (context.states.own === "outvoted") throw new Error(context.states.reason);
   },
-  serializable_read: (context) => readLocalStore(context),
+  serializable_read: (context) => readLocalStore(context.replica),
   linearizable_read: async (context) => {
     if (context.states.withheld !== null) throw new Error(context.states.withheld);
-    await withinCheckTimeout(linearize(context));
-    await readLocalStore(context);
+    await withinCheckTimeout(linearize(context.replica));
+    await readLocalStore(context.replica);
   },
   non_learner: async (context) => {
-    if (context.isLearner()) throw new Error("not supported for learner");
+    if (context.replica.isLearner()) throw new Error("not supported for learner");
   },
   progress: async (_context, { reason }) => {
     if (reason !== null) throw new Error(reason);
@@ -66,7 +69,7 @@ export async function health(
   query: URLSearchParams,
 ): Promise<HttpResponse> {
   const reason = await unhealthyReason(context, query);
-  context.stats.health.onHealth(reason === "");
+  context.replica.stats.health.onHealth(reason === "");
   return {
     status: reason === "" ? 200 : 503,
     headers: JSON_TYPE,
@@ -75,20 +78,21 @@ export async function health(
 }
 
 async function unhealthyReason(context: HealthContext, query: URLSearchParams): Promise<string> {
+  const { replica } = context;
   const excluded = new Set(query.getAll("exclude"));
   const names = [
     ["NOSPACE", AlarmType.nospace],
     ["CORRUPT", AlarmType.corrupt],
   ] as const;
   for (const [name, type] of names) {
-    if (!excluded.has(name) && context.machine.alarms.isRaised(type)) return `ALARM ${name}`;
+    if (!excluded.has(name) && replica.machine.alarms.isRaised(type)) return `ALARM ${name}`;
   }
   const serializable = query.get("serializable") === "true";
-  if (!serializable && context.leader() === NO_MEMBER) return "RAFT NO LEADER";
+  if (!serializable && replica.leader() === NO_MEMBER) return "RAFT NO LEADER";
   if (!serializable && context.states.withheld !== null) return context.states.withheld;
   try {
-    if (!serializable) await withinCheckTimeout(linearize(context));
-    await readLocalStore(context);
+    if (!serializable) await withinCheckTimeout(linearize(replica));
+    await readLocalStore(replica);
     return "";
   } catch (error) {
     return `RANGE ERROR:${QuorateError.from(error).message}`;
@@ -98,7 +102,7 @@ async function unhealthyReason(context: HealthContext, query: URLSearchParams): 
 /**
  * Returns the checks of /readyz: those of etcd, and `staleness` while the cluster follows another with --follow-max-staleness.
  */
-function readyzChecksOf({ config, machine }: HealthContext): readonly string[] {
+function readyzChecksOf({ config, machine }: Replica): readonly string[] {
   const hasStalenessLimit =
     Number.isFinite(config.follow.maxStalenessMs) && machine.following.isActive;
   return hasStalenessLimit ? [...READYZ, "staleness"] : READYZ;
@@ -115,7 +119,8 @@ export async function probes(
   singleCheck: string | null,
   query: URLSearchParams,
 ): Promise<HttpResponse> {
-  const all = name === "livez" ? LIVEZ : readyzChecksOf(context);
+  const { replica } = context;
+  const all = name === "livez" ? LIVEZ : readyzChecksOf(replica);
   if (singleCheck !== null && !all.includes(singleCheck)) {
     return { status: 404, headers: TEXT, body: "404 page not found\n" };
   }
@@ -130,11 +135,11 @@ export async function probes(
     }
     try {
       await CHECKS[check]?.(context, stuck);
-      context.stats.health.onCheck(name, check, true);
+      replica.stats.health.onCheck(name, check, true);
       lines.push(`[+]${check} ok`);
     } catch (error) {
       failed = true;
-      context.stats.health.onCheck(name, check, false);
+      replica.stats.health.onCheck(name, check, false);
       lines.push(`[-]${check} failed: ${QuorateError.from(error).message}`);
     }
   }
@@ -161,7 +166,7 @@ async function unreadyReason(context: HealthContext): Promise<string | null> {
   const { own: ownState, reason } = context.states;
   if (!MEMBER_STATES[ownState].isReady) return reason;
   try {
-    await readLocalStore(context);
+    await readLocalStore(context.replica);
     return null;
   } catch (error) {
     return `a read failed: ${QuorateError.from(error).message}`;
@@ -169,8 +174,8 @@ async function unreadyReason(context: HealthContext): Promise<string | null> {
 }
 
 /** Reads from this member's store, which fails if it is damaged or closed. */
-async function readLocalStore(context: HealthContext): Promise<void> {
-  await context.machine.store.range(plainQuery(toKey(Buffer.from("health")), null));
+async function readLocalStore(replica: Replica): Promise<void> {
+  await replica.machine.store.range(plainQuery(toKey(Buffer.from("health")), null));
 }
 
 /** Rejects if `work` takes longer than CHECK_TIMEOUT_MS. Clients of health checks give up sooner than a read would time out. */

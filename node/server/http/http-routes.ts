@@ -18,6 +18,7 @@ import { acceptWebSocket, rejectUpgrade } from "./gateway/websocket.ts";
 import { health, probes, ready, type StuckWork, type HealthContext } from "./health.ts";
 import { ETCD_VERSION, QUORATE_VERSION } from "../../base/runtime/version.ts";
 import { isRoute, notFound } from "./route-table.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 
 export const TEXT = { "content-type": "text/plain; charset=utf-8" };
 export const JSON_TYPE = { "content-type": "application/json" };
@@ -45,7 +46,7 @@ export function buildHttp(
     answer(context, status, stuck, registry, request).then(
       (response) => respond({ ...response, headers: { ...response.headers, ...corsHeaders } }),
       (error: unknown) => {
-        context.logger.error(
+        context.replica.logger.error(
           { target: request.target, reason: String(error) },
           "an HTTP request failed",
         );
@@ -126,7 +127,7 @@ async function answer(
     case "boot":
       return bootResponse(status);
     case "version":
-      return version(context);
+      return version(context.replica);
     default: {
       // The only remaining route is /metrics.
       const metrics = await registry();
@@ -136,11 +137,11 @@ async function answer(
   }
 }
 
-export function version(context: Pick<HealthContext, "machine">): HttpResponse {
+export function version(replica: Pick<Replica, "machine">): HttpResponse {
   const body = JSON.stringify({
     etcdserver: ETCD_VERSION,
-    etcdcluster: clusterVersionOf(context.machine),
-    storage: clusterVersionOf(context.machine),
+    etcdcluster: clusterVersionOf(replica.machine),
+    storage: clusterVersionOf(replica.machine),
     quorate: QUORATE_VERSION,
   });
   return { status: 200, headers: JSON_TYPE, body };

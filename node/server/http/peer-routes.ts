@@ -4,18 +4,22 @@
  */
 import { NOT_FOUND } from "../../../src/grpc/http-exchange.ts";
 import type { HttpHandler, HttpResponse } from "../../../src/grpc/service.ts";
-import type { ClusterContext } from "../rpc/context.ts";
 import { splitTarget } from "./gateway/access.ts";
 import { JSON_TYPE, METHOD_NOT_ALLOWED, TEXT, version } from "./http-routes.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
+import type { DiskIdentity } from "../../replica/disk-identity/disk-identity.ts";
 
-type Context = Pick<ClusterContext, "identity" | "machine" | "diskIdentity">;
+interface PeerHttpContext {
+  readonly replica: Replica;
+  readonly diskIdentity: DiskIdentity;
+}
 
-const ROUTES: ReadonlyMap<string, (context: Context) => HttpResponse> = new Map([
+const ROUTES: ReadonlyMap<string, (context: PeerHttpContext) => HttpResponse> = new Map([
   ["/members", members],
-  ["/version", version],
+  ["/version", ({ replica }) => version(replica)],
 ]);
 
-export function buildPeerHttp(context: Context): HttpHandler {
+export function buildPeerHttp(context: PeerHttpContext): HttpHandler {
   return ({ method, target }, respond) => {
     const route = ROUTES.get(splitTarget(target)[0]);
     if (route === undefined) respond(NOT_FOUND);
@@ -23,7 +27,7 @@ export function buildPeerHttp(context: Context): HttpHandler {
   };
 }
 
-function members({ identity, machine, diskIdentity }: Context): HttpResponse {
+function members({ replica: { identity, machine }, diskIdentity }: PeerHttpContext): HttpResponse {
   const known = machine.members.list().toSorted((a, b) => Number(a.id - b.id));
   // The member is still joining, or has another history than the majority.
   if (known.length === 0 || diskIdentity.isKeptOut)

@@ -36,7 +36,7 @@ export class Profiles {
       if (!isProfilePath || access.findEarlyResponse(request) !== null) next(request, respond);
       else {
         this.#answer(request).then(respond, (error: unknown) => {
-          this.#context.logger.error({ reason: String(error) }, "a profile failed");
+          this.#context.replica.logger.error({ reason: String(error) }, "a profile failed");
           respond(text(500, "internal server error"));
         });
       }
@@ -74,7 +74,7 @@ export class Profiles {
    * this member has applied, so that it needs no quorum.
    */
   #findDenial({ headers, certificate }: HttpRequest): HttpResponse | null {
-    const { auth, authorizer } = this.#context.machine;
+    const { auth, authorizer } = this.#context.replica.machine;
     if (!auth.enabled) return null;
     const found = identify(this.#context, { header: (name) => headers.get(name), certificate });
     if (found.kind === "known")
@@ -95,7 +95,7 @@ export class Profiles {
     profile: () => Promise<Uint8Array>,
   ): Promise<HttpResponse> {
     if (this.#isBusy) return text(429, "another profile is being taken: try again later");
-    const { config, logger } = this.#context;
+    const { config, logger } = this.#context.replica;
     // Taking a profile pauses the event loop, and a long pause could cause an election.
     const pauseMs = this.#profiler.pauseMs(kind);
     if (pauseMs > config.electionMs / 2) {

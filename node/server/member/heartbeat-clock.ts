@@ -2,6 +2,16 @@
  * Runs a member's periodic tasks. A task runs together with a Raft heartbeat if its period allows that, because waking an idle
  * member costs more than most tasks do. The messages that these tasks send then also leave together.
  */
+import { threadCpuMs } from "../../base/runtime/thread-cpu.ts";
+
+/** A firing of the local timer that has Raft's heartbeat interval. It fires on every member, whether or not it leads. */
+export interface Heartbeat {
+  readonly nowMs: number;
+  /** How late the timer has fired, which shows how long the event loop was blocked. */
+  readonly lateMs: number;
+  /** The thread's CPU time since the previous heartbeat. */
+  readonly cpuMs: number;
+}
 
 interface HeartbeatTask {
   readonly periodMs: number;
@@ -19,9 +29,16 @@ export class HeartbeatClock {
   }
 
   /** At each heartbeat, `onHeartbeat` runs before the other tasks. */
-  start(onHeartbeat: () => void): void {
+  start(onHeartbeat: (heartbeat: Heartbeat) => void): void {
+    let lastAtMs = performance.now();
+    let lastCpuMs = threadCpuMs();
     this.#setInterval(this.#heartbeatMs, () => {
-      onHeartbeat();
+      const firedAtMs = performance.now();
+      const lateMs = Math.max(0, firedAtMs - lastAtMs - this.#heartbeatMs);
+      const cpuMs = threadCpuMs() - lastCpuMs;
+      lastAtMs = firedAtMs;
+      lastCpuMs += cpuMs;
+      onHeartbeat({ nowMs: firedAtMs, lateMs, cpuMs });
       const nowMs = performance.now();
       for (const task of this.#heartbeatTasks) {
         // Allow half a heartbeat of jitter. Otherwise a slightly early timer would delay the task by a whole heartbeat.

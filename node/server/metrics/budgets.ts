@@ -9,21 +9,27 @@ import {
 } from "../../../src/api/memory-budgets.ts";
 import type { MemoryAccount } from "../../../src/base/memory-account.ts";
 import { exposeLabeled, type Sample } from "../../../src/process/metrics.ts";
-import type { Member } from "../member/member.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
+import type { Accounts } from "../../base/config/memory.ts";
 
-export function exposeBudgets(registry: Registry, member: Member): void {
+interface BudgetSources {
+  readonly replica: Replica;
+  readonly memory: Accounts;
+}
+
+export function exposeBudgets(registry: Registry, sources: BudgetSources): void {
   const gauge = (name: string, help: string, samples: () => Sample[]): void =>
     exposeLabeled(registry, "gauge", `quorate_budget_${name}`, help, ["budget"], samples);
   const ofAccounts = (read: (account: MemoryAccount) => number): Sample[] =>
     Object.entries(ACCOUNTS).map(([name, { label }]) => [
       { budget: label },
-      read(member.memory[name as AccountName]),
+      read(sources.memory[name as AccountName]),
     ]);
   const ofStore = (): Sample[] => {
     const bytes: Record<StoreBudgetName, number> = {
-      storeBuffer: member.machine.buffer.memoryBytes,
-      raftCache: member.raftStatus().cachedBytes,
-      valueCache: member.machine.store.cacheBytes,
+      storeBuffer: sources.replica.machine.buffer.memoryBytes,
+      raftCache: sources.replica.raftStatus().cachedBytes,
+      valueCache: sources.replica.machine.store.cacheBytes,
     };
     return Object.entries(STORE_BUDGETS).map(([name, { label }]) => [
       { budget: label },
@@ -35,7 +41,7 @@ export function exposeBudgets(registry: Registry, member: Member): void {
     ...ofStore(),
   ]);
   gauge("limit_bytes", "Size of a memory budget.", () =>
-    BUDGETS.map(({ label, bytesOf }) => [{ budget: label }, bytesOf(member.config)]),
+    BUDGETS.map(({ label, bytesOf }) => [{ budget: label }, bytesOf(sources.replica.config)]),
   );
   gauge("waiting", "Calls or connections that wait for room in a memory budget.", () =>
     ofAccounts(({ waitingCount }) => waitingCount),

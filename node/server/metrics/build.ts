@@ -21,8 +21,8 @@ import { exposeTls } from "./tls.ts";
 import { exposeUsage } from "./usage.ts";
 import type { MemberTls } from "../../base/tls/credentials.ts";
 
-export interface MetricsParts {
-  readonly member: Member;
+/** What the listeners count. */
+export interface ListenerCounts {
   readonly calls: CallStats;
   /** The server that clients connect to. */
   readonly clients: GrpcServer;
@@ -30,20 +30,38 @@ export interface MetricsParts {
   readonly tls: MemberTls;
 }
 
-export function buildMetrics(parts: MetricsParts): Registry {
+/** Attaches the metrics to a member. Each group gets the parts whose counters it reads when it is scraped. */
+export function buildMetrics(
+  { replica, upkeep, services, observers }: Member,
+  { calls, clients, slow, tls }: ListenerCounts,
+): Registry {
+  const { diskIdentity, health, integrity, logReaders } = upkeep;
+  const { forwarder, freshness, leases, memory, prefixLimits, routing, states, watch } = services;
+  const { sourceReader, successor } = services;
   const registry = new MemberRegistry();
-  exposeServer(registry, parts.member);
-  exposeStore(registry, parts.member);
-  exposeDisk(registry, parts.member);
-  exposeCalls(registry, parts);
-  exposeNetwork(registry, parts.member);
-  exposeQuorate(registry, parts);
-  exposeIntegrity(registry, parts.member.integrity, parts.member.diskIdentity);
-  exposeLeases(registry, parts.member);
-  exposeAuth(registry, parts.member);
-  exposeUsage(registry, parts.member);
-  exposeFollow(registry, parts.member);
-  exposeTls(registry, parts.tls);
+  exposeServer(registry, replica);
+  exposeStore(registry, { replica, leases, watch });
+  exposeDisk(registry, replica);
+  exposeCalls(registry, { calls, clients });
+  exposeNetwork(registry, replica);
+  exposeQuorate(registry, {
+    replica,
+    clients,
+    forwarder,
+    health,
+    logReaders,
+    memory,
+    routing,
+    slow,
+    states,
+    watch,
+  });
+  exposeIntegrity(registry, integrity, diskIdentity);
+  exposeLeases(registry, observers.holders);
+  exposeAuth(registry, replica);
+  exposeUsage(registry, { replica, prefixLimits, usage: observers.usage });
+  exposeFollow(registry, { replica, freshness, sourceReader, successor });
+  exposeTls(registry, tls);
   exposeProcess(registry);
   exposeAbsent(registry); // constant zeros, for the parts of etcd that Quorate does not have
   return registry;

@@ -1,10 +1,10 @@
 /** Metrics `etcd_disk_…` of the WAL and the store. Names, types and buckets are etcd's. */
 import type { Registry } from "prom-client";
 import { exposeHistogram, prefixed } from "../../../src/process/metrics.ts";
-import type { Member } from "../member/member.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 
-export function exposeDisk(registry: Registry, member: Member): void {
-  const { stats } = member;
+export function exposeDisk(registry: Registry, replica: Replica): void {
+  const { stats } = replica;
   const { gauge, histogram } = prefixed(registry, "etcd_disk_");
   // etcd times the write and the fsync separately. Here they are one step, so both metrics show the same histogram.
   histogram(
@@ -48,6 +48,6 @@ export function exposeDisk(registry: Registry, member: Member): void {
   gauge(
     "wal_write_bytes_total",
     "Total number of bytes written in WAL.",
-    () => member.wal.counters.bytes,
+    () => replica.wal.counters.bytes,
   );
 }

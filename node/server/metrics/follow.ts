@@ -5,17 +5,25 @@
 import type { Registry } from "prom-client";
 import { FollowState } from "../../../src/api/gen/command.ts";
 import type { SourceReader } from "../follow/source-reader.ts";
-import { DOUBTS } from "../follow/successor-watch.ts";
-import type { Member } from "../member/member.ts";
+import { DOUBTS, type SuccessorWatch } from "../follow/successor-watch.ts";
 import { expose, exposeLabeled, type Sample } from "../../../src/process/metrics.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
+import type { Freshness } from "../follow/freshness.ts";
 
 const STATES = [
   ["following", FollowState.following],
   ["diverged", FollowState.diverged],
 ] as const;
 
-export function exposeFollow(registry: Registry, member: Member): void {
-  const { sourceReader } = member;
+interface FollowSources {
+  readonly replica: Replica;
+  readonly freshness: Freshness;
+  readonly sourceReader: SourceReader;
+  readonly successor: SuccessorWatch;
+}
+
+export function exposeFollow(registry: Registry, sources: FollowSources): void {
+  const { sourceReader } = sources;
   exposeLabeled(
     registry,
     "gauge",
@@ -23,11 +31,11 @@ export function exposeFollow(registry: Registry, member: Member): void {
     "1 for the state of a cluster that follows another one. All are 0 in a cluster that takes writes.",
     ["state"],
     () => {
-      const { state } = member.machine.following.record;
+      const { state } = sources.replica.machine.following.record;
       return STATES.map(([name, value]): Sample => [{ state: name }, Number(state === value)]);
     },
   );
-  exposeTakeover(registry, member);
+  exposeTakeover(registry, sources);
   // Such a gauge has no sample while `read` returns null.
   const exposeReaderGauge = (
     name: string,
@@ -43,7 +51,7 @@ export function exposeFollow(registry: Registry, member: Member): void {
     "lag_revisions",
     "On the leader: revisions of the followed cluster that are not applied here yet.",
     ({ lagMs, sourceRevision }) =>
-      lagMs === null ? null : Math.max(0, sourceRevision - member.machine.store.revision),
+      lagMs === null ? null : Math.max(0, sourceRevision - sources.replica.machine.store.revision),
   );
   exposeReaderGauge(
     "hash_equal_timestamp_seconds",
@@ -56,7 +64,7 @@ export function exposeFollow(registry: Registry, member: Member): void {
     "quorate_follow_staleness_seconds",
     "How many seconds this member is behind the followed cluster, at most.",
     () => {
-      const { ageMs } = member.freshness;
+      const { ageMs } = sources.freshness;
       return ageMs === null ? null : ageMs / 1000;
     },
   );
@@ -70,7 +78,7 @@ export function exposeFollow(registry: Registry, member: Member): void {
 }
 
 /** Exports the two signs of trouble after a takeover: both clusters may take writes, or this one no longer gets any changes. */
-function exposeTakeover(registry: Registry, member: Member): void {
+function exposeTakeover(registry: Registry, sources: FollowSources): void {
   exposeLabeled(
     registry,
     "gauge",
@@ -80,7 +88,7 @@ function exposeTakeover(registry: Registry, member: Member): void {
     () =>
       DOUBTS.map((kind): Sample => [
         { evidence: kind },
-        Number(member.successor.doubt?.kind === kind),
+        Number(sources.successor.doubt?.kind === kind),
       ]),
   );
   expose(
@@ -88,6 +96,6 @@ function exposeTakeover(registry: Registry, member: Member): void {
     "gauge",
     "quorate_follow_cut_off",
     "1 if no changes arrive here any more: another cluster has taken over from this one or from the followed one, or the data have diverged.",
-    () => Number(member.freshness.watchError !== null),
+    () => Number(sources.freshness.watchError !== null),
   );
 }

@@ -2,9 +2,9 @@
 import type { Registry } from "prom-client";
 import { END_REASONS } from "../../../src/api/lease-ends.ts";
 import { exposeLabeled, type Sample } from "../../../src/process/metrics.ts";
-import type { Member } from "../member/member.ts";
+import type { LeaseHolders } from "../../recorder/lease-holders.ts";
 
-export function exposeLeases(registry: Registry, { holders }: Member): void {
+export function exposeLeases(registry: Registry, holders: LeaseHolders): void {
   exposeLabeled(
     registry,
     "counter",

@@ -7,9 +7,9 @@ import {
   type Labels,
   type Sample,
 } from "../../../src/process/metrics.ts";
-import type { Member } from "../member/member.ts";
 import type { Link } from "../../replica/peer/link.ts";
 import type { TransferStats, Transfers } from "../../base/stats/transfer-stats.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 
 interface LinkLabels {
   readonly names: readonly string[];
@@ -18,7 +18,7 @@ interface LinkLabels {
 
 const hex = (id: MemberId): string => id.toString(16);
 
-export function exposeNetwork(registry: Registry, member: Member): void {
+export function exposeNetwork(registry: Registry, replica: Replica): void {
   const exposePerLink = (
     type: "gauge" | "counter",
     name: string,
@@ -27,12 +27,12 @@ export function exposeNetwork(registry: Registry, member: Member): void {
     read: (link: Link) => number,
   ): void =>
     exposeLabeled(registry, type, `etcd_network_${name}`, help, labels.names, () =>
-      member.links.all().map((link): Sample => [labels.valuesFor(link.peer), read(link)]),
+      replica.links.all().map((link): Sample => [labels.valuesFor(link.peer), read(link)]),
     );
   const toLabels: LinkLabels = { names: ["To"], valuesFor: (peer) => ({ To: hex(peer) }) };
   const bothEndLabels: LinkLabels = {
     names: ["Local", "Remote"],
-    valuesFor: (peer) => ({ Local: hex(member.identity.memberId), Remote: hex(peer) }),
+    valuesFor: (peer) => ({ Local: hex(replica.identity.memberId), Remote: hex(peer) }),
   };
   exposePerLink(
     "gauge",
@@ -69,20 +69,20 @@ export function exposeNetwork(registry: Registry, member: Member): void {
     toLabels,
     (link) => link.failures,
   );
-  exposeReceivedBytes(registry, member);
+  exposeReceivedBytes(registry, replica);
   exposeHistograms(
     registry,
     "etcd_network_peer_round_trip_time_seconds",
     "Round-Trip-Time histogram between peers",
     toLabels.names,
     () =>
-      member.links.all().map((link) => [toLabels.valuesFor(link.peer), link.roundTrips] as const),
+      replica.links.all().map((link) => [toLabels.valuesFor(link.peer), link.roundTrips] as const),
   );
-  exposeTransfers(registry, "send", "To", member.stats.snapshotsSent);
-  exposeTransfers(registry, "receive", "From", member.stats.snapshotsReceived);
+  exposeTransfers(registry, "send", "To", replica.stats.snapshotsSent);
+  exposeTransfers(registry, "receive", "From", replica.stats.snapshotsReceived);
 }
 
-function exposeReceivedBytes(registry: Registry, member: Member): void {
+function exposeReceivedBytes(registry: Registry, replica: Replica): void {
   exposeLabeled(
     registry,
     "counter",
@@ -90,7 +90,7 @@ function exposeReceivedBytes(registry: Registry, member: Member): void {
     "The total number of bytes received from peers.",
     ["From"],
     () =>
-      Array.from(member.stats.peerBytesReceived, ([from, bytes]): Sample => [
+      Array.from(replica.stats.peerBytesReceived, ([from, bytes]): Sample => [
         { From: hex(from) },
         bytes,
       ]),

@@ -2,7 +2,7 @@
 import type { Registry } from "prom-client";
 import type { GrpcServer } from "../../../src/grpc/server.ts";
 import type { MemoryReport } from "../../../src/api/boot.ts";
-import { buildMemoryReport } from "../../base/config/memory.ts";
+import { buildMemoryReport, type Accounts } from "../../base/config/memory.ts";
 import { heapLimitBytes, memoryLimitBytes } from "../../base/runtime/process-limits.ts";
 import { AlarmType } from "../../../src/api/gen/maintenance.ts";
 import { IMPAIRMENTS } from "../../../src/api/impairments.ts";
@@ -10,32 +10,48 @@ import { MEMBER_STATES } from "../../../src/api/member-states.ts";
 import { expose, exposeLabeled, type Sample, prefixed } from "../../../src/process/metrics.ts";
 import { lacksDiskSpace } from "../../replica/upkeep/disk-watch.ts";
 import { exposeBudgets } from "./budgets.ts";
-import type { Member } from "../member/member.ts";
 import type { SlowRequests } from "../../base/stats/slow-requests.ts";
 import { STORE_FORMAT } from "../../replica/storage/data-dir.ts";
 import { ownCommit } from "../../../src/process/commit.ts";
 import { QUORATE_VERSION } from "../../base/runtime/version.ts";
 import type { Transfers } from "../../base/stats/transfer-stats.ts";
+import type { WatchStore } from "../../../src/mvcc/watch/watch-store.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
+import type { Forwarder } from "../rpc/forward/forwarder.ts";
+import type { HealthMonitor } from "../../replica/consensus/health-monitor.ts";
+import type { LogReaders } from "../../replica/consensus/log-readers.ts";
+import type { Routing } from "../rpc/routing/routing.ts";
+import type { States } from "../../replica/consensus/states.ts";
 
 export interface QuorateParts {
-  readonly member: Member;
+  readonly replica: Replica;
+  readonly forwarder: Forwarder;
+  readonly health: HealthMonitor;
+  readonly logReaders: LogReaders;
+  readonly memory: Accounts;
+  readonly routing: Routing;
+  readonly states: States;
+  readonly watch: WatchStore;
   readonly clients: GrpcServer;
   readonly slow: SlowRequests;
 }
 
 export function exposeQuorate(registry: Registry, parts: QuorateParts): void {
-  exposeBudgets(registry, parts.member);
-  exposeMemory(registry, parts.member);
+  exposeBudgets(registry, parts);
+  exposeMemory(registry, parts);
   exposeProcess(registry, parts);
-  exposeHealth(registry, parts.member);
-  exposeRaft(registry, parts.member);
-  exposeLog(registry, parts.member);
-  exposeStore(registry, parts.member);
+  exposeHealth(registry, parts);
+  exposeRaft(registry, parts);
+  exposeLog(registry, parts);
+  exposeStore(registry, parts);
   exposeClients(registry, parts);
-  exposePeers(registry, parts.member);
+  exposePeers(registry, parts);
 }
 
-function exposeHealth(registry: Registry, { routing, forwarder, health, states }: Member): void {
+function exposeHealth(
+  registry: Registry,
+  { routing, forwarder, health, states }: QuorateParts,
+): void {
   exposeLabeled(
     registry,
     "gauge",
@@ -71,12 +87,12 @@ function exposeHealth(registry: Registry, { routing, forwarder, health, states }
   );
 }
 
-function exposeMemory(registry: Registry, member: Member): void {
+function exposeMemory(registry: Registry, sources: QuorateParts): void {
   const { gauge } = prefixed(registry, "quorate_memory_");
   const memoryReport = (): MemoryReport =>
     buildMemoryReport(
-      member.config,
-      member.machine.store.indexSize(member.machine.lessor.keyCount),
+      sources.replica.config,
+      sources.replica.machine.store.indexSize(sources.replica.machine.lessor.keyCount),
       memoryLimitBytes(),
       heapLimitBytes(),
     );
@@ -97,8 +113,8 @@ function exposeMemory(registry: Registry, member: Member): void {
   );
 }
 
-function exposeProcess(registry: Registry, { member, slow }: QuorateParts): void {
-  const { stats } = member;
+function exposeProcess(registry: Registry, { replica, slow }: QuorateParts): void {
+  const { stats } = replica;
   exposeLabeled(
     registry,
     "gauge",
@@ -135,17 +151,17 @@ function exposeProcess(registry: Registry, { member, slow }: QuorateParts): void
   gauge(
     "reads_waiting",
     "Batches of linearizable reads that wait for a read index.",
-    () => member.loop.reads.waitingCount,
+    () => replica.loop.reads.waitingCount,
   );
   gauge(
     "apply_backlog_entries",
     "Entries that are committed but not yet applied.",
-    () => member.loop.applyBacklog,
+    () => replica.loop.applyBacklog,
   );
   counter(
     "log_lines_dropped_total",
     "Lines of the log output that were dropped because the output was too slow or full.",
-    () => member.logger.dropped,
+    () => replica.logger.dropped,
   );
   exposeLabeled(
     registry,
@@ -161,20 +177,24 @@ function exposeProcess(registry: Registry, { member, slow }: QuorateParts): void
   );
 }
 
-function exposeRaft(registry: Registry, member: Member): void {
+function exposeRaft(registry: Registry, sources: QuorateParts): void {
   const { gauge } = prefixed(registry, "quorate_");
-  gauge("raft_term", "Raft term of this member.", () => member.raftStatus().term);
+  gauge("raft_term", "Raft term of this member.", () => sources.replica.raftStatus().term);
   gauge(
     "raft_last_index",
     "Index of the last entry in this member's log.",
-    () => member.raftStatus().lastIndex,
+    () => sources.replica.raftStatus().lastIndex,
   );
   gauge(
     "members",
     "Members of the cluster, including learners.",
-    () => member.machine.members.list().length,
+    () => sources.replica.machine.members.list().length,
   );
-  gauge("learners", "Learners of the cluster.", () => member.machine.membership().learners.length);
+  gauge(
+    "learners",
+    "Learners of the cluster.",
+    () => sources.replica.machine.membership().learners.length,
+  );
   const alarmTypes = [
     ["NOSPACE", AlarmType.nospace],
     ["CORRUPT", AlarmType.corrupt],
@@ -188,7 +208,7 @@ function exposeRaft(registry: Registry, member: Member): void {
     () =>
       alarmTypes.map(([alarm, type]): Sample => [
         { alarm },
-        member.machine.alarms.isRaised(type) ? 1 : 0,
+        sources.replica.machine.alarms.isRaised(type) ? 1 : 0,
       ]),
   );
   exposeLabeled(
@@ -198,39 +218,39 @@ function exposeRaft(registry: Registry, member: Member): void {
     "On the leader: entries that a member has not acknowledged.",
     ["To"],
     () => {
-      const { lastIndex, progress } = member.raftStatus();
+      const { lastIndex, progress } = sources.replica.raftStatus();
       return progress.map(({ id, match }): Sample => [{ To: id.toString(16) }, lastIndex - match]);
     },
   );
 }
 
-function exposeLog(registry: Registry, member: Member): void {
+function exposeLog(registry: Registry, sources: QuorateParts): void {
   const { gauge, counter, histogram } = prefixed(registry, "quorate_");
   histogram(
     "log_batch_bytes",
     "Bytes in one write to the log. A batch holds everything that arrived during the previous write.",
-    member.stats.logBatchBytes,
+    sources.replica.stats.logBatchBytes,
   );
   gauge(
     "log_queue_appends",
     "Appends that wait for the current write to the log.",
-    () => member.wal.queued,
+    () => sources.replica.wal.queued,
   );
-  gauge("log_bytes", "Size of the log's files.", () => member.wal.bytesOnDisk);
+  gauge("log_bytes", "Size of the log's files.", () => sources.replica.wal.bytesOnDisk);
   gauge("log_entries", "Entries in the log.", () =>
-    Math.max(0, member.wal.lastIndex() - member.wal.firstIndex() + 1),
+    Math.max(0, sources.replica.wal.lastIndex() - sources.replica.wal.firstIndex() + 1),
   );
   gauge(
     "log_unreleased_entries",
     "Applied entries that are not yet durable in the store. A restart applies them again.",
-    () => member.machine.buffer.appliedIndex - member.machine.buffer.durableIndex,
+    () => sources.replica.machine.buffer.appliedIndex - sources.replica.machine.buffer.durableIndex,
   );
   gauge(
     "log_full",
     "1 while writes are refused because the disk has no space for the next log file, or for the store.",
-    () => (lacksDiskSpace(member) ? 1 : 0),
+    () => (lacksDiskSpace(sources.replica) ? 1 : 0),
   );
-  gauge("log_readers", "Open streams that read the log.", () => member.logReaders.streamCount);
+  gauge("log_readers", "Open streams that read the log.", () => sources.logReaders.streamCount);
   exposeLabeled(
     registry,
     "gauge",
@@ -238,28 +258,32 @@ function exposeLog(registry: Registry, member: Member): void {
     "Applied entries that a named reader of the log has not acknowledged. Those of readers elsewhere are half a minute old.",
     ["reader"],
     () =>
-      member.logReaders.named.map(([reader, acknowledged]): Sample => [
+      sources.logReaders.named.map(([reader, acknowledged]): Sample => [
         { reader },
-        Math.max(0, member.machine.appliedIndex - acknowledged),
+        Math.max(0, sources.replica.machine.appliedIndex - acknowledged),
       ]),
   );
   counter(
     "log_sent_bytes_total",
     "Bytes of entries sent to readers of the log.",
-    () => member.logReaders.sentBytes,
+    () => sources.logReaders.sentBytes,
   );
 }
 
-function exposeStore(registry: Registry, member: Member): void {
+function exposeStore(registry: Registry, sources: QuorateParts): void {
   const { gauge, histogram } = prefixed(registry, "quorate_");
-  histogram("store_flush_seconds", "Duration of store flushes.", member.stats.storeFlushes);
+  histogram(
+    "store_flush_seconds",
+    "Duration of store flushes.",
+    sources.replica.stats.storeFlushes,
+  );
   gauge(
     "store_quota_used_bytes",
     "Bytes that count toward the quota.",
-    () => member.space.quotaUsedBytes,
+    () => sources.replica.space.quotaUsedBytes,
   );
   gauge("compaction_running", "1 while a compaction deletes old revisions.", () =>
-    member.machine.store.isCompacting ? 1 : 0,
+    sources.replica.machine.store.isCompacting ? 1 : 0,
   );
   gauge(
     "store_format",
@@ -269,18 +293,18 @@ function exposeStore(registry: Registry, member: Member): void {
   gauge(
     "store_converting",
     "1 until all large values of a store in format 1 are in value files.",
-    () => (member.machine.backend.values.isConverted ? 0 : 1),
+    () => (sources.replica.machine.backend.values.isConverted ? 0 : 1),
   );
-  gauge("leases", "Current leases.", () => member.machine.lessor.size);
+  gauge("leases", "Current leases.", () => sources.replica.machine.lessor.size);
   gauge(
     "watch_queued_bytes",
     "Bytes of watch events that clients have not read yet.",
-    () => member.watch.backlog().queuedBytes,
+    () => sources.watch.backlog().queuedBytes,
   );
   gauge(
     "watch_backlog_revisions",
     "Revisions that the slowest watcher still has to read.",
-    () => member.watch.backlog().revisions,
+    () => sources.watch.backlog().revisions,
   );
 }
 
@@ -316,7 +340,7 @@ function exposeClients(registry: Registry, { clients }: QuorateParts): void {
   );
 }
 
-function exposePeers(registry: Registry, member: Member): void {
+function exposePeers(registry: Registry, sources: QuorateParts): void {
   exposeLabeled(
     registry,
     "gauge",
@@ -324,7 +348,9 @@ function exposePeers(registry: Registry, member: Member): void {
     "Bytes queued for a peer.",
     ["To"],
     () =>
-      member.links.all().map((link): Sample => [{ To: link.peer.toString(16) }, link.queuedBytes]),
+      sources.replica.links
+        .all()
+        .map((link): Sample => [{ To: link.peer.toString(16) }, link.queuedBytes]),
   );
   const exposeSnapshotBytes = (
     verb: string,
@@ -336,12 +362,12 @@ function exposePeers(registry: Registry, member: Member): void {
     );
   exposeSnapshotBytes(
     "sent",
-    member.stats.snapshotsSent.byPeer,
+    sources.replica.stats.snapshotsSent.byPeer,
     "Bytes of snapshots sent to peers.",
   );
   exposeSnapshotBytes(
     "received",
-    member.stats.snapshotsReceived.byPeer,
+    sources.replica.stats.snapshotsReceived.byPeer,
     "Bytes of snapshots received from peers.",
   );
 }

@@ -10,45 +10,45 @@ import {
   prefixed,
 } from "../../../src/process/metrics.ts";
 import { GATES } from "../../base/config/gate-flags.ts";
-import type { Member } from "../member/member.ts";
 import { clusterVersionOf } from "../../replica/consensus/cluster-version.ts";
 import { ETCD_VERSION } from "../../base/runtime/version.ts";
 import type { CheckOutcome } from "../../base/stats/health-stats.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 
-export function exposeServer(registry: Registry, member: Member): void {
-  exposeLeadership(registry, member);
-  exposeProposals(registry, member);
-  exposeApplies(registry, member);
-  exposeIdentity(registry, member);
-  exposeRuntimeGatesAndAlarms(registry, member);
-  exposeHealth(registry, member);
+export function exposeServer(registry: Registry, replica: Replica): void {
+  exposeLeadership(registry, replica);
+  exposeProposals(registry, replica);
+  exposeApplies(registry, replica);
+  exposeIdentity(registry, replica);
+  exposeRuntimeGatesAndAlarms(registry, replica);
+  exposeHealth(registry, replica);
 }
 
-function exposeLeadership(registry: Registry, member: Member): void {
+function exposeLeadership(registry: Registry, replica: Replica): void {
   const { gauge, counter } = prefixed(registry, "etcd_server_");
   gauge("has_leader", "Whether or not a leader exists. 1 is existence, 0 is not.", () =>
-    member.leader() === NO_MEMBER ? 0 : 1,
+    replica.leader() === NO_MEMBER ? 0 : 1,
   );
   gauge("is_leader", "Whether or not this member is a leader. 1 if is, 0 otherwise.", () =>
-    member.isLeader() ? 1 : 0,
+    replica.isLeader() ? 1 : 0,
   );
   gauge("is_learner", "Whether or not this member is a learner. 1 if is, 0 otherwise.", () =>
-    member.isLearner() ? 1 : 0,
+    replica.isLearner() ? 1 : 0,
   );
   counter(
     "leader_changes_seen_total",
     "The number of leader changes seen.",
-    () => member.leaderChanges,
+    () => replica.leaderChanges,
   );
   counter(
     "heartbeat_send_failures_total",
     "The total number of leader heartbeat send failures (likely overloaded from slow disk).",
-    () => member.stats.lateHeartbeats,
+    () => replica.stats.lateHeartbeats,
   );
   counter(
     "learner_promote_successes",
     "The total number of successful learner promotions while this member is leader.",
-    () => member.stats.learnerPromotions,
+    () => replica.stats.learnerPromotions,
   );
   exposeLabeled(
     registry,
@@ -57,58 +57,58 @@ function exposeLeadership(registry: Registry, member: Member): void {
     "The total number of failed learner promotions (likely learner not ready) while this member is leader.",
     ["Reason"],
     () =>
-      Array.from(member.stats.promotionFailures, ([Reason, count]): Sample => [{ Reason }, count]),
+      Array.from(replica.stats.promotionFailures, ([Reason, count]): Sample => [{ Reason }, count]),
   );
   gauge(
     "snapshot_apply_in_progress_total",
     "1 if the server is applying the incoming snapshot. 0 if none.",
     () => {
-      const transfers = [...member.stats.snapshotsReceived.byPeer.values()];
+      const transfers = [...replica.stats.snapshotsReceived.byPeer.values()];
       return transfers.some(({ inFlight }) => inFlight > 0) ? 1 : 0;
     },
   );
 }
 
-function exposeProposals(registry: Registry, member: Member): void {
+function exposeProposals(registry: Registry, replica: Replica): void {
   const { gauge, counter } = prefixed(registry, "etcd_server_");
   counter(
     "proposals_failed_total",
     "The total number of failed proposals seen.",
-    () => member.loop.proposals.failedCount,
+    () => replica.loop.proposals.failedCount,
   );
   gauge(
     "proposals_pending",
     "The current number of pending proposals to commit.",
-    () => member.loop.proposals.count,
+    () => replica.loop.proposals.count,
   );
   // The next two metrics are gauges in etcd, although they only increase.
   gauge(
     "proposals_committed_total",
     "The total number of consensus proposals committed.",
-    () => member.raftStatus().commit,
+    () => replica.raftStatus().commit,
   );
   gauge(
     "proposals_applied_total",
     "The total number of consensus proposals applied.",
-    () => member.loop.applied,
+    () => replica.loop.applied,
   );
   counter(
     "read_indexes_failed_total",
     "The total number of failed read indexes seen.",
-    () => member.loop.reads.failedCount,
+    () => replica.loop.reads.failedCount,
   );
   counter(
     "slow_read_indexes_total",
     "The total number of pending read indexes not in sync with leader's or timed out read index requests.",
-    () => member.loop.reads.slowCount,
+    () => replica.loop.reads.slowCount,
   );
   gauge("quota_backend_bytes", "Current backend storage quota size in bytes.", () =>
-    Number.isFinite(member.config.quotaBytes) ? member.config.quotaBytes : 0,
+    Number.isFinite(replica.config.quotaBytes) ? replica.config.quotaBytes : 0,
   );
 }
 
-function exposeApplies(registry: Registry, member: Member): void {
-  const { applies, ranges, requests } = member.stats;
+function exposeApplies(registry: Registry, replica: Replica): void {
+  const { applies, ranges, requests } = replica.stats;
   exposeHistograms(
     registry,
     "etcd_server_request_duration_seconds",
@@ -127,7 +127,7 @@ function exposeApplies(registry: Registry, member: Member): void {
     "counter",
     "etcd_server_slow_apply_total",
     "The total number of slow apply requests (likely overloaded from slow disk).",
-    () => member.stats.slowApplies,
+    () => replica.stats.slowApplies,
   );
   exposeHistograms(
     registry,
@@ -152,14 +152,14 @@ function exposeApplies(registry: Registry, member: Member): void {
   );
 }
 
-function exposeIdentity(registry: Registry, member: Member): void {
+function exposeIdentity(registry: Registry, replica: Replica): void {
   exposeLabeled(
     registry,
     "gauge",
     "etcd_server_id",
     "Server or member ID in hexadecimal format. 1 for 'server_id' label with current ID.",
     ["server_id"],
-    () => [[{ server_id: member.identity.memberId.toString(16) }, 1]],
+    () => [[{ server_id: replica.identity.memberId.toString(16) }, 1]],
   );
   exposeLabeled(
     registry,
@@ -176,14 +176,14 @@ function exposeIdentity(registry: Registry, member: Member): void {
     "Which version is running. 1 for 'cluster_version' label with current cluster version",
     ["cluster_version"],
     () => {
-      const version = clusterVersionOf(member.machine);
+      const version = clusterVersionOf(replica.machine);
       const majorMinor = version.replace(/\.\d+$/, "");
       return [[{ cluster_version: majorMinor }, 1]];
     },
   );
 }
 
-function exposeRuntimeGatesAndAlarms(registry: Registry, member: Member): void {
+function exposeRuntimeGatesAndAlarms(registry: Registry, replica: Replica): void {
   exposeLabeled(
     registry,
     "gauge",
@@ -205,7 +205,7 @@ function exposeRuntimeGatesAndAlarms(registry: Registry, member: Member): void {
     "Whether or not a feature is enabled. 1 is enabled, 0 is not.",
     ["name", "stage"],
     () =>
-      Array.from(member.config.featureGates, ([name, enabled]): Sample => [
+      Array.from(replica.config.featureGates, ([name, enabled]): Sample => [
         { name, stage: stages.get(name) ?? "" },
         enabled ? 1 : 0,
       ]),
@@ -217,7 +217,7 @@ function exposeRuntimeGatesAndAlarms(registry: Registry, member: Member): void {
     "Alarms for every member in cluster. 1 for 'server_id' label with current ID. 2 for 'alarm_type' label with type of this alarm",
     ["alarm_type", "server_id"],
     () =>
-      member.machine.alarms
+      replica.machine.alarms
         .list()
         .map(({ memberId, alarm }): Sample => [
           { alarm_type: ALARM_NAMES.get(alarm) ?? "", server_id: memberId.toString(16) },
@@ -230,8 +230,8 @@ const ALARM_NAMES: ReadonlyMap<number, string> = new Map(
   Object.entries(AlarmType).map(([name, type]) => [type, name.toUpperCase()]),
 );
 
-function exposeHealth(registry: Registry, member: Member): void {
-  const { health } = member.stats;
+function exposeHealth(registry: Registry, replica: Replica): void {
+  const { health } = replica.stats;
   expose(
     registry,
     "counter",

@@ -2,101 +2,109 @@
 import type { Registry } from "prom-client";
 import { expose, exposeHistogram, prefixed } from "../../../src/process/metrics.ts";
 import { exponentialBounds } from "../../base/stats/histogram.ts";
-import type { Member } from "../member/member.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
+import type { WatchStore } from "../../../src/mvcc/watch/watch-store.ts";
+import type { LeaseManager } from "../../replica/consensus/lease-manager.ts";
 
-export function exposeStore(registry: Registry, member: Member): void {
-  exposeStateAndHashes(registry, member);
-  exposeOperations(registry, member);
-  exposeCompactions(registry, member);
-  exposeWatchers(registry, member);
-  exposeWatchSendLoop(registry, member);
-  exposeLeases(registry, member);
+interface StoreSources {
+  readonly replica: Replica;
+  readonly leases: LeaseManager;
+  readonly watch: WatchStore;
 }
 
-function exposeStateAndHashes(registry: Registry, member: Member): void {
+export function exposeStore(registry: Registry, sources: StoreSources): void {
+  exposeStateAndHashes(registry, sources);
+  exposeOperations(registry, sources);
+  exposeCompactions(registry, sources.replica);
+  exposeWatchers(registry, sources);
+  exposeWatchSendLoop(registry, sources.replica);
+  exposeLeases(registry, sources);
+}
+
+function exposeStateAndHashes(registry: Registry, sources: StoreSources): void {
   const { gauge, histogram } = prefixed(registry, "");
   gauge(
     "etcd_mvcc_db_total_size_in_bytes",
     "Total size of the underlying database physically allocated in bytes.",
-    () => member.dbSize(),
+    () => sources.replica.space.bytes,
   );
   gauge(
     "etcd_mvcc_db_total_size_in_use_in_bytes",
     "Total size of the underlying database logically in use in bytes.",
-    () => member.machine.buffer.liveBytes,
+    () => sources.replica.machine.buffer.liveBytes,
   );
   gauge(
     "etcd_mvcc_db_open_read_transactions",
     "The number of currently open read transactions",
-    () => member.machine.store.pinCount,
+    () => sources.replica.machine.store.pinCount,
   );
   gauge(
     "etcd_debugging_mvcc_keys_total",
     "Total number of keys.",
-    () => member.machine.store.keyCount,
+    () => sources.replica.machine.store.keyCount,
   );
   gauge(
     "etcd_debugging_mvcc_current_revision",
     "The current revision of store.",
-    () => member.machine.store.revision,
+    () => sources.replica.machine.store.revision,
   );
   gauge(
     "etcd_debugging_mvcc_compact_revision",
     "The revision of the last compaction in store.",
-    () => member.machine.store.compactRevision,
+    () => sources.replica.machine.store.compactRevision,
   );
   gauge(
     "etcd_debugging_auth_revision",
     "The current revision of auth store.",
-    () => member.machine.auth.revision,
+    () => sources.replica.machine.auth.revision,
   );
   histogram(
     "etcd_mvcc_hash_duration_seconds",
     "The latency distribution of storage hash operation.",
-    member.stats.hashes,
+    sources.replica.stats.hashes,
   );
   histogram(
     "etcd_mvcc_hash_rev_duration_seconds",
     "The latency distribution of storage hash by revision operation.",
-    member.stats.revisionHashes,
+    sources.replica.stats.revisionHashes,
   );
 }
 
-function exposeOperations(registry: Registry, member: Member): void {
+function exposeOperations(registry: Registry, sources: StoreSources): void {
   const { gauge, counter } = prefixed(registry, "");
   counter(
     "etcd_mvcc_range_total",
     "Total number of ranges seen by this member.",
-    () => member.machine.store.counts.ranges,
+    () => sources.replica.machine.store.counts.ranges,
   );
   counter(
     "etcd_mvcc_put_total",
     "Total number of puts seen by this member.",
-    () => member.machine.store.counts.puts,
+    () => sources.replica.machine.store.counts.puts,
   );
   counter(
     "etcd_mvcc_delete_total",
     "Total number of deletes seen by this member.",
-    () => member.machine.store.counts.deletes,
+    () => sources.replica.machine.store.counts.deletes,
   );
   counter(
     "etcd_mvcc_txn_total",
     "Total number of txns seen by this member.",
-    () => member.machine.store.counts.txns,
+    () => sources.replica.machine.store.counts.txns,
   );
   gauge(
     "etcd_debugging_mvcc_total_put_size_in_bytes",
     "The total size of put kv pairs seen by this member.",
-    () => member.machine.store.counts.putBytes,
+    () => sources.replica.machine.store.counts.putBytes,
   );
   counter(
     "etcd_debugging_mvcc_db_compaction_keys_total",
     "Total number of db keys compacted.",
-    () => member.machine.store.counts.compactedRecords,
+    () => sources.replica.machine.store.counts.compactedRecords,
   );
 }
 
-function exposeCompactions(registry: Registry, { stats }: Member): void {
+function exposeCompactions(registry: Registry, { stats }: Replica): void {
   const { compactions } = stats;
   const { histogram } = prefixed(registry, "etcd_debugging_mvcc_");
   histogram(
@@ -123,7 +131,7 @@ function exposeCompactions(registry: Registry, { stats }: Member): void {
   );
 }
 
-function exposeWatchSendLoop(registry: Registry, { stats }: Member): void {
+function exposeWatchSendLoop(registry: Registry, { stats }: Replica): void {
   const { watches } = stats;
   const { histogram } = prefixed(registry, "etcd_debugging_server_watch_send_loop_");
   histogram(
@@ -148,55 +156,55 @@ function exposeWatchSendLoop(registry: Registry, { stats }: Member): void {
   );
 }
 
-function exposeWatchers(registry: Registry, member: Member): void {
+function exposeWatchers(registry: Registry, sources: StoreSources): void {
   const { gauge, counter } = prefixed(registry, "etcd_debugging_mvcc_");
-  gauge("watch_stream_total", "Total number of watch streams.", () => member.watch.streamCount);
-  gauge("watcher_total", "Total number of watchers.", () => member.watch.watcherCount);
+  gauge("watch_stream_total", "Total number of watch streams.", () => sources.watch.streamCount);
+  gauge("watcher_total", "Total number of watchers.", () => sources.watch.watcherCount);
   gauge(
     "slow_watcher_total",
     "Total number of unsynced slow watchers.",
-    () => member.watch.slowWatcherCount,
+    () => sources.watch.slowWatcherCount,
   );
   gauge(
     "pending_events_total",
     "Total number of pending events to be sent.",
-    () => member.watch.backlog().pendingEvents,
+    () => sources.watch.backlog().pendingEvents,
   );
   counter(
     "events_total",
     "Total number of events sent by this member.",
-    () => member.watch.eventsDelivered,
+    () => sources.watch.eventsDelivered,
   );
 }
 
-function exposeLeases(registry: Registry, member: Member): void {
+function exposeLeases(registry: Registry, sources: StoreSources): void {
   const { counter } = prefixed(registry, "etcd_debugging_");
   counter(
     "lease_granted_total",
     "The total number of granted leases.",
-    () => member.machine.lessor.grantedCount,
+    () => sources.replica.machine.lessor.grantedCount,
   );
   counter(
     "lease_revoked_total",
     "The total number of revoked leases.",
-    () => member.machine.lessor.revokedCount,
+    () => sources.replica.machine.lessor.revokedCount,
   );
   counter(
     "lease_renewed_total",
     "The number of renewed leases seen by the leader.",
-    () => member.leases.renewedCount,
+    () => sources.leases.renewedCount,
   );
   counter(
     "server_lease_expired_total",
     "The total number of expired leases.",
-    () => member.leases.expiredCount,
+    () => sources.leases.expiredCount,
   );
   exposeHistogram(
     registry,
     "etcd_debugging_lease_ttl_total",
     "Bucketed histogram of lease TTLs.",
     () => {
-      const { grantedCount, grantedSeconds, grantedTtls } = member.machine.lessor;
+      const { grantedCount, grantedSeconds, grantedTtls } = sources.replica.machine.lessor;
       return {
         bounds: TTL_BOUNDS,
         counts: grantedTtls,

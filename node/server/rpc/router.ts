@@ -13,9 +13,7 @@ import {
   type StreamReceiver,
 } from "../../../src/grpc/service.ts";
 import { CommandField } from "../../../src/state-machine/command.ts";
-import { proposeCall } from "../../replica/consensus/propose.ts";
 import { Guard } from "./access/authorize.ts";
-import type { RpcContext } from "./context.ts";
 import type { Routing } from "./routing/routing.ts";
 import { answerWithHeader } from "./headers.ts";
 import type { HealthService } from "./handlers/health.ts";
@@ -23,17 +21,16 @@ import { LocalCalls } from "./local-call.ts";
 import { cancelWork } from "./handlers/locks/lock-queue.ts";
 import { REFLECTION_V1ALPHA, Reflection } from "./handlers/reflection.ts";
 import type { ListenerParts, RequestStream, Unary } from "./row.ts";
-import { accessOf, ALL_RPCS, type Rpc } from "./rpcs.ts";
+import { accessOf, ALL_RPCS, type Rpc, type ServiceContexts } from "./rpcs.ts";
 import { forwarding } from "./run-on-leader.ts";
 import { SnapshotStreams } from "./handlers/snapshot.ts";
 import type { StreamWatchdog } from "./routing/stream-watchdog.ts";
-
-interface RouterContext extends RpcContext {
-  readonly routing: Routing;
-}
+import { serveWrite, proposeCall } from "./write/write.ts";
+import type { CallContext } from "./context.ts";
 
 export function buildRouter(
-  context: RouterContext,
+  contexts: ServiceContexts,
+  routing: Routing,
   watchdog: StreamWatchdog,
   onError: (error: unknown, where: string) => void,
   health: HealthService,
@@ -46,10 +43,10 @@ export function buildRouter(
     snapshots: new SnapshotStreams(),
   };
   for (const rpc of ALL_RPCS) {
-    const method = buildMethod(context, watchdog, parts, rpc);
+    const method = buildMethod(contexts, routing, watchdog, parts, rpc);
     const { always, alwaysOpen } = rpc.row;
     const isServedInAnyState = always !== undefined || alwaysOpen !== undefined;
-    router.set(rpc.spec.path, isServedInAnyState ? method : context.routing.guard(rpc, method));
+    router.set(rpc.spec.path, isServedInAnyState ? method : routing.guard(rpc, method));
   }
   // Older tools call gRPC's reflection service by its v1alpha path.
   return router.set(REFLECTION_V1ALPHA.path, {
@@ -60,7 +57,8 @@ export function buildRouter(
 
 /** Builds the method of an RPC, with its `Guard`. The field that has the row's handler decides its form. */
 function buildMethod(
-  context: RouterContext,
+  contexts: ServiceContexts,
+  routing: Routing,
   watchdog: StreamWatchdog,
   parts: ListenerParts,
   rpc: Rpc,
@@ -74,10 +72,23 @@ function buildMethod(
       handle: (call, message) => row.always(parts, call, message),
       onCancel: null,
     };
+  if (row.writes !== undefined) {
+    const guard = new Guard(contexts.kv, accessOf(rpc), spec.decodeRequest, row);
+    return {
+      kind: "unary",
+      handle: (call, message) => serveWrite(contexts.kv, guard, row.writes, call, message),
+      onCancel: null,
+      awaitsOthers: false,
+    };
+  }
+  const context: CallContext = contexts[rpc.contextName];
   const guard = new Guard(context, accessOf(rpc), spec.decodeRequest, row);
-  const unary = (handler: Unary, onCancel: ((call: ServerCall) => void) | null = null): Method => ({
+  const unary = (
+    handler: Unary<CallContext>,
+    onCancel: ((call: ServerCall) => void) | null = null,
+  ): Method => ({
     kind: "unary",
-    handle: (call, message) => guard.request(call, message, handler),
+    handle: (call, message) => guard.authorize(call, message, handler),
     onCancel,
     awaitsOthers: row.awaitsOthers === true,
   });
@@ -87,7 +98,7 @@ function buildMethod(
   });
   if (row.moves !== undefined)
     return stream((call) =>
-      context.routing.openMoving(rpc, call, (position) => row.moves(context, call, position)),
+      routing.openMoving(rpc, call, (position) => row.moves(context, call, position)),
     );
   if (row.open !== undefined)
     return stream((call) => guard.stream(call, () => row.open(context, call, parts)));
@@ -100,13 +111,13 @@ function buildMethod(
   // The row has no handler, so the request is proposed unchanged, and the response has only a header.
   const answer = answerWithHeader(spec.encodeResponse);
   return unary((_, call, message, principal) =>
-    proposeCall(context, call, CommandField[row.proposes], message, answer, principal),
+    proposeCall(context.replica, call, CommandField[row.proposes], message, answer, principal),
   );
 }
 
 /** Checks the first message of a stream like a unary request, and ignores any further ones. */
 function receiveRequest(
-  guard: Guard<unknown>,
+  guard: Guard<CallContext, unknown>,
   call: StreamCall,
   stream: RequestStream,
 ): StreamReceiver {
@@ -115,7 +126,7 @@ function receiveRequest(
     onMessage: (message) => {
       if (isReceived) return;
       isReceived = true;
-      guard.request(call, message, (_context, _call, request, principal) =>
+      guard.authorize(call, message, (_context, _call, request, principal) =>
         stream.onRequest(request, principal),
       );
     },

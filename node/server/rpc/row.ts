@@ -4,7 +4,7 @@
  * the command `put`, after `checkPut` has accepted the request:
  *
  * ```
- * put: { proposes: "put", validate: checkPut, handle: kv.put },
+ * put: { proposes: "put", validate: checkPut, writes: kv.put },
  * ```
  *
  * `UnaryRow` and `StreamRow` list the forms that a row can have, and `router.ts` serves each form.
@@ -25,17 +25,19 @@ import type {
   Permission,
 } from "../../../src/state-machine/authorize.ts";
 import type { MinorVersion } from "../../replica/consensus/cluster-version.ts";
-import type { RpcContext } from "./context.ts";
+import type { CallContext } from "./context.ts";
 import type { MovableStream } from "./forward/movable.ts";
 import type { HealthService } from "./handlers/health.ts";
 import type { LocalCalls } from "./local-call.ts";
 import type { Principal } from "./access/principal.ts";
 import type { Reflection } from "./handlers/reflection.ts";
 import type { SnapshotStreams } from "./handlers/snapshot.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
+import type { DecodeWrite } from "./write/write.ts";
 
 /** Handles a request. `principal` is null while authentication is off, and for methods that need no authentication. */
-export type Unary<Call = UnaryCall> = (
-  context: RpcContext,
+export type Unary<Context, Call = UnaryCall> = (
+  context: Context,
   call: Call,
   message: Uint8Array,
   principal: Principal | null,
@@ -49,7 +51,7 @@ export interface RequestStream {
 }
 
 /** A request that only the leader can answer. */
-export interface LeaderRpc<Request, Response> {
+export interface LeaderRpc<Context, Request, Response> {
   /** The RPC of the service Peer with which other members send the request to the leader. */
   readonly via: MethodSpec<Request, Response>;
   /** Only a read is repeated after a lost connection. */
@@ -57,20 +59,22 @@ export interface LeaderRpc<Request, Response> {
   /** How long another member waits for the leader, if the usual few seconds are too short. */
   readonly deadlineMs?: number;
   /** Computes the response, on the leader. */
-  readonly run: (leader: RpcContext, request: Request) => Promise<Response>;
+  readonly run: (leader: Context, request: Request) => Promise<Response>;
   /** Checks or completes the leader's response, on the member that the client has called. */
   readonly finish?: (
-    context: RpcContext,
+    context: Context,
     response: Response,
     principal: Principal | null,
   ) => Response | Promise<Response>;
   /** Answers from this member's own state once the request timeout has passed without a leader. */
-  readonly withoutLeader?: (context: RpcContext, principal: Principal | null) => Response;
+  readonly withoutLeader?: (context: Context, principal: Principal | null) => Response;
 }
 
 /** The `LeaderRpc` with the messages of a method. */
-export type LeaderCall<Spec> =
-  Spec extends MethodSpec<infer Request, infer Response> ? LeaderRpc<Request, Response> : never;
+export type LeaderCall<Context, Spec> =
+  Spec extends MethodSpec<infer Request, infer Response>
+    ? LeaderRpc<Context, Request, Response>
+    : never;
 
 /** What the methods of one listener share. */
 export interface ListenerParts {
@@ -120,7 +124,7 @@ export interface Admission<Request> {
    */
   readonly since?: MinorVersion;
   /** Runs before the permission is checked, as in etcd: an invalid request gets the same error from every user. */
-  readonly validate?: (request: Request, context: RpcContext) => ApiError | null;
+  readonly validate?: (request: Request, replica: Replica) => ApiError | null;
   /** Whether the request is permitted without a user. */
   readonly needsNoUser?: (request: Request) => boolean;
 }
@@ -130,8 +134,8 @@ interface Guarded<Request> extends Admission<Request> {
   readonly access: Access<Request>;
 }
 
-interface Handler {
-  readonly handle: Unary;
+interface Handler<Context> {
+  readonly handle: Unary<Context>;
   readonly onCancel?: (call: ServerCall) => void;
 }
 
@@ -154,14 +158,16 @@ interface Proposing<Request> extends Admission<Request> {
 type ProposingWithOwnAccess<Request> = Proposing<Request> & Guarded<Request>;
 
 /** The forms that the row of a unary RPC can have. The first three have a handler, and differ in what decides the permission. */
-type UnaryRow<Request, Response> =
-  | (Guarded<Request> & Handler)
-  | (Proposing<Request> & Handler)
-  | (ProposingWithOwnAccess<Request> & Handler)
+type UnaryRow<Context, Request, Response> =
+  | (Guarded<Request> & Handler<Context>)
+  | (Proposing<Request> & Handler<Context>)
+  | (ProposingWithOwnAccess<Request> & Handler<Context>)
+  // A write of keys, which `serveWrite` takes through its steps.
+  | (Proposing<Request> & { readonly writes: DecodeWrite })
   // Without a handler, the request is proposed unchanged. That is possible only if the response has nothing but a header.
   | (keyof Response extends "header" ? Proposing<Request> : never)
   // Any member takes the call, and the leader answers it.
-  | (Guarded<Request> & { readonly onLeader: LeaderRpc<Request, Response> })
+  | (Guarded<Request> & { readonly onLeader: LeaderRpc<Context, Request, Response> })
   // Calls other RPCs of this member on behalf of the client, through `local`.
   | (Guarded<Request> & {
       readonly compose: (local: LocalCalls, call: UnaryCall, message: Uint8Array) => void;
@@ -172,15 +178,11 @@ type UnaryRow<Request, Response> =
   | { readonly always: (parts: ListenerParts, call: UnaryCall, message: Uint8Array) => void };
 
 /** The forms that the row of a streaming RPC can have. */
-type StreamRow<Request> =
+type StreamRow<Context, Request> =
   // The permission is checked before any message, and again when users or roles change. So it cannot depend on a request.
   | (Pick<Admission<Request>, "learner" | "diagnostic" | "since"> & {
       readonly access: Unchecked | { readonly needs: string; readonly check: "user" | "root" };
-      readonly open: (
-        context: RpcContext,
-        call: StreamCall,
-        parts: ListenerParts,
-      ) => StreamReceiver;
+      readonly open: (context: Context, call: StreamCall, parts: ListenerParts) => StreamReceiver;
     })
   // A watch or a stream of lease renewals, whose handler checks each message itself. While this member cannot serve the stream, a
   // peer does (`moving-stream.ts`). `position` tells where to continue after such a move, and is null for a new stream.
@@ -188,25 +190,29 @@ type StreamRow<Request> =
       readonly withoutQuorum?: true;
       readonly access: Unchecked;
       readonly moves: (
-        context: RpcContext,
+        context: Context,
         call: StreamCall,
         position: StreamPosition | null,
       ) => MovableStream;
     }
   // The first message is checked like a unary request.
   | (Guarded<Request> & {
-      readonly answer: (context: RpcContext, call: StreamCall) => RequestStream;
+      readonly answer: (context: Context, call: StreamCall) => RequestStream;
     })
   // Served to anyone, in any state of the member.
   | { readonly alwaysOpen: (parts: ListenerParts, call: StreamCall) => StreamReceiver };
 
 /** The row of any RPC, for code that handles all rows alike. */
-export type AnyRow = OneOf<UnaryRow<unknown, { header: unknown }> | StreamRow<unknown>>;
+export type AnyRow = OneOf<
+  UnaryRow<CallContext, unknown, { header: unknown }> | StreamRow<CallContext, unknown>
+>;
 
-/** The row of the RPC that `Spec` describes. */
-export type Row<Spec> =
+/** The row of the RPC that `Spec` describes. Its handler gets a `Context`. */
+export type Row<Context, Spec> =
   Spec extends MethodSpec<infer Request, infer Response, infer Kind>
-    ? OneOf<Kind extends "unary" ? UnaryRow<Request, Response> : StreamRow<Request>>
+    ? OneOf<
+        Kind extends "unary" ? UnaryRow<Context, Request, Response> : StreamRow<Context, Request>
+      >
     : never;
 
 /** The names of the commands whose value has exactly the type `Request`. */

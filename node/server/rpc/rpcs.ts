@@ -44,6 +44,8 @@ import type { Access, AnyRow, Row, Unchecked } from "./row.ts";
 import { hash } from "./handlers/snapshot.ts";
 import * as usage from "./handlers/reports/usage.ts";
 import { openWatch } from "./handlers/watch.ts";
+import type { Contexts } from "./context.ts";
+import type { ReportContext } from "./handlers/reports/context.ts";
 
 const PUBLIC: Unchecked = { needs: "nothing", check: "none" };
 
@@ -76,8 +78,38 @@ const FILTERED_LISTING = {
 
 type Services = Omit<typeof SERVICES, "Peer">;
 
+export interface ServiceContexts extends Contexts {
+  readonly reports: ReportContext;
+}
+
+/** The context that the handlers of each service get. */
+const CONTEXT_NAMES = {
+  Auth: "call",
+  Cluster: "cluster",
+  Election: "call",
+  Events: "reports",
+  Follow: "follow",
+  Health: "call",
+  History: "reports",
+  Holders: "reports",
+  KV: "kv",
+  Lease: "lease",
+  Lock: "call",
+  Log: "log",
+  Maintenance: "maintenance",
+  ServerReflection: "call",
+  Usage: "reports",
+  Watch: "watch",
+} as const satisfies Record<keyof Services, keyof ServiceContexts>;
+type ContextNames = typeof CONTEXT_NAMES;
+
 const RPCS: {
-  [Service in keyof Services]: { [Name in keyof Services[Service]]: Row<Services[Service][Name]> };
+  [Service in keyof Services]: {
+    [Name in keyof Services[Service]]: Row<
+      ServiceContexts[ContextNames[Service]],
+      Services[Service][Name]
+    >;
+  };
 } = {
   Auth: {
     authEnable: { proposes: "authEnable" },
@@ -213,12 +245,12 @@ const RPCS: {
       handle: kv.range,
       onCancel: cancelRange,
     },
-    put: { proposes: "put", validate: checkPut, returns: previousOf, handle: kv.put },
+    put: { proposes: "put", validate: checkPut, returns: previousOf, writes: kv.put },
     deleteRange: {
       proposes: "deleteRange",
       validate: checkDeleteRange,
       returns: previousOf,
-      handle: kv.deleteRange,
+      writes: kv.deleteRange,
     },
     txn: {
       proposes: "txn",
@@ -227,7 +259,7 @@ const RPCS: {
       reads: rangesOfTxn,
       returns: returnedByTxn,
       withoutQuorum: isSerializable,
-      handle: kv.txn,
+      writes: kv.txn,
     },
     compact: { proposes: "compaction", handle: kv.compact },
     rangeStream: {
@@ -348,6 +380,7 @@ const RPCS: {
 export interface Rpc {
   readonly spec: MethodSpec<unknown, unknown>;
   readonly row: AnyRow;
+  readonly contextName: ContextNames[keyof Services];
   /** Whether every member gives the same answer. Only such calls are forwarded, or turned away because of the member's state. */
   readonly isPortable: boolean;
 }
@@ -371,7 +404,8 @@ export const ALL_RPCS: readonly Rpc[] = Object.entries<Record<string, unknown>>(
         `${service}.${name} needs a row in node/server/rpc/rpcs.ts`,
       );
       const isPortable = PORTABLE_SERVICES.has(service) && (row as AnyRow).diagnostic !== true;
-      return { spec, row, isPortable } as Rpc;
+      const contextName = CONTEXT_NAMES[service as keyof Services];
+      return { spec, row, contextName, isPortable } as Rpc;
     }),
 );
 

@@ -40,7 +40,8 @@ class RecordingServer {
       throw error;
     };
     const all = buildRouter(
-      member.running.member,
+      member.running.member.contexts,
+      member.running.member.services.routing,
       new StreamWatchdog(),
       onError,
       new HealthService(),

@@ -101,7 +101,7 @@ export class AuthMember {
       onFatal: fatal,
     });
     const member = new AuthMember(running, urls[0].replace("http://", ""), folder);
-    await until("the member leads", 60_000, () => running.member.isLeader());
+    await until("the member leads", 60_000, () => running.member.replica.isLeader());
     return member;
   }
 
@@ -112,7 +112,14 @@ export class AuthMember {
     const onError = (error: unknown): never => {
       throw error;
     };
-    this.#router = buildRouter(running.member, new StreamWatchdog(), onError, new HealthService());
+    const { contexts, services } = running.member;
+    this.#router = buildRouter(
+      contexts,
+      services.routing,
+      new StreamWatchdog(),
+      onError,
+      new HealthService(),
+    );
     this.local = new LocalCalls({ router: this.#router, observer: null, onError });
     this.client = new Client(endpoint, credentials.createInsecure(), {
       "grpc.use_local_subchannel_pool": 1,

@@ -186,7 +186,7 @@ const MEMBER: Program = {
     esbuild: ["console/bundle-page.ts"],
     "modern-tar": [],
     protobufjs: [],
-    "prom-client": ["server/metrics/", "server/http/", "server/serve.ts"],
+    "prom-client": ["server/metrics/", "server/http/", "server/listeners.ts"],
     ws: ["server/http/gateway/"],
     yaml: ["base/config/"],
     "d3-hierarchy": ["console/page/"],
@@ -316,11 +316,36 @@ function matches(entry: string, target: string): boolean {
   return target === entry;
 }
 
+function importersOf(folder: string): string[] {
+  return readTree(["node"], /\.ts$/)
+    .filter(({ path, text }) =>
+      importsOf(text).some((specifier) => resolveImport(path, specifier).startsWith(folder)),
+    )
+    .map(({ path }) => path)
+    .toSorted();
+}
+
 describe("layering", () => {
   it("every import in src, node and operator is allowed by the table", () => {
     const files = readTree(["src", "node", "operator"], /\.[cm]?[jt]sx?$/);
     assert.ok(files.length > 10, "the sources were found");
     assert.deepEqual(violations(files), []);
+  });
+
+  it("only the member's wiring, the metrics, and the handlers of reports know the recorder", () => {
+    const READERS =
+      /^node\/(recorder|server\/(boot|member|metrics|restore|rpc\/handlers\/reports)|cli)\//;
+    assert.deepEqual(
+      importersOf("node/recorder/").filter((path) => !READERS.test(path)),
+      [],
+    );
+  });
+
+  it("only the code that connects the parts knows the member and its layers", () => {
+    assert.deepEqual(
+      importersOf("node/server/member/").filter((path) => !path.startsWith("node/server/member/")),
+      ["node/server/listeners.ts", "node/server/metrics/build.ts", "node/server/serve.ts"],
+    );
   });
 
   it("no suite of tests imports a later one", () => {

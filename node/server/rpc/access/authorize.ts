@@ -32,7 +32,7 @@ import {
   type Principal,
 } from "./principal.ts";
 import type { RecheckedStream } from "../../auth/open-streams.ts";
-import type { RpcContext } from "../context.ts";
+import type { CallContext } from "../context.ts";
 import type { Access, Admission, Unary } from "../row.ts";
 
 /** `principal` is null for a call without a user. `invalid` means that the request would be rejected for every user. */
@@ -50,15 +50,15 @@ const AUTH_NOT_APPLIED: AccessResult = { kind: "denied", error: API_ERRORS.userE
 export const IGNORE_ALL: StreamReceiver = { onMessage() {}, onHalfClose() {}, onClose() {} };
 
 /** Guards the calls of one method. */
-export class Guard<Request> {
-  readonly #context: RpcContext;
+export class Guard<Context extends CallContext, Request> {
+  readonly #context: Context;
   readonly #check: Access<Request>["check"];
   readonly #decode: (message: Uint8Array) => Request;
   /** May have `validate`, which finds invalid requests, and `needsNoUser`, which finds those that need no user. */
   readonly #requestRules: Admission<Request>;
 
   constructor(
-    context: RpcContext,
+    context: Context,
     { check }: Access<Request>,
     decode: (message: Uint8Array) => Request,
     admission: Admission<Request>,
@@ -70,11 +70,15 @@ export class Guard<Request> {
   }
 
   /** Runs the handler if the caller has the permission. Ends the call with any error that is thrown. */
-  request<Call extends ServerCall>(call: Call, message: Uint8Array, run: Unary<Call>): void {
+  authorize<Call extends ServerCall>(
+    call: Call,
+    message: Uint8Array,
+    run: Unary<Context, Call>,
+  ): void {
     const context = this.#context;
     try {
       // If the token is ahead, the cluster may have turned authentication on in an entry that is not applied here yet.
-      const mayAuthBeOn = context.machine.auth.enabled || isTokenAhead(context, call);
+      const mayAuthBeOn = context.replica.machine.auth.enabled || isTokenAhead(context, call);
       if (mayAuthBeOn && this.#check !== "none") this.#runIfPermitted(call, message, run);
       else run(context, call, message, null);
     } catch (error) {
@@ -93,7 +97,7 @@ export class Guard<Request> {
    * A check that needs a request therefore denies a stream.
    */
   permissionError(principal: Principal, request: Request | null): ApiError | null {
-    const { authorizer } = this.#context.machine;
+    const { authorizer } = this.#context.replica.machine;
     const check = this.#check;
     if (typeof check === "function")
       return request === null ? API_ERRORS.permissionDenied : check(authorizer, principal, request);
@@ -108,15 +112,15 @@ export class Guard<Request> {
   #runIfPermitted<Call extends ServerCall>(
     call: Call,
     message: Uint8Array,
-    run: Unary<Call>,
+    run: Unary<Context, Call>,
   ): void {
     const context = this.#context;
-    const found = context.machine.auth.enabled
+    const found = context.replica.machine.auth.enabled
       ? this.#checkAccess(call, message)
       : AUTH_NOT_APPLIED;
     if (found.kind === "allowed") run(context, call, message, found.principal);
     else if (found.kind === "invalid") fail(call, found.error);
-    else if (context.leader() === NO_MEMBER && !isTokenAhead(context, call)) {
+    else if (context.replica.leader() === NO_MEMBER && !isTokenAhead(context, call)) {
       // Without a leader, this member cannot know whether it is behind. Do not deny the call, which other members may permit.
       fail(call, API_ERRORS.noLeader);
     } else this.#catchUpAndRunIfPermitted(call, message, run);
@@ -126,14 +130,14 @@ export class Guard<Request> {
   #catchUpAndRunIfPermitted<Call extends ServerCall>(
     call: Call,
     message: Uint8Array,
-    run: Unary<Call>,
+    run: Unary<Context, Call>,
   ): void {
     const context = this.#context;
     // The received bytes are only borrowed, and would not outlast the wait.
     const messageCopy = copyBytes(message);
-    linearize(context)
+    linearize(context.replica)
       .then(() => {
-        if (!context.machine.auth.enabled) {
+        if (!context.replica.machine.auth.enabled) {
           run(context, call, messageCopy, null);
           return;
         }
@@ -151,7 +155,7 @@ export class Guard<Request> {
     let request: Request | null = null;
     if (validate !== undefined) {
       request = this.#decode(message);
-      const error = validate(request, this.#context);
+      const error = validate(request, this.#context.replica);
       if (error !== null) return { kind: "invalid", error };
     }
     const caller = identify(this.#context, call);
@@ -174,7 +178,7 @@ export class Guard<Request> {
   #openNow(call: ServerCall, open: () => StreamReceiver): StreamReceiver {
     if (this.#check === "none") return open();
     let principal: Principal | null = null;
-    if (this.#context.machine.auth.enabled) {
+    if (this.#context.replica.machine.auth.enabled) {
       const caller = identify(this.#context, call);
       const error =
         caller.kind === "denied" ? caller.error : this.permissionError(caller.principal, null);
@@ -189,18 +193,18 @@ export class Guard<Request> {
   }
 }
 
-type StreamGuard = Pick<Guard<never>, "permissionError">;
+type StreamGuard = Pick<Guard<CallContext, never>, "permissionError">;
 
 /** A stream that ends when its user loses the permission. */
 class GuardedStream implements StreamReceiver, RecheckedStream {
-  readonly #context: RpcContext;
+  readonly #context: CallContext;
   readonly #call: ServerCall;
   readonly #guard: StreamGuard;
   #principal: Principal | null;
   readonly #receiver: StreamReceiver;
 
   constructor(
-    context: RpcContext,
+    context: CallContext,
     call: ServerCall,
     guard: StreamGuard,
     principal: Principal | null,
@@ -229,13 +233,13 @@ class GuardedStream implements StreamReceiver, RecheckedStream {
 
   /** Ends the stream if its user is no longer valid or has lost the permission. Called when users or roles may have changed. */
   recheck(): void {
-    if (!this.#context.machine.auth.enabled) return;
+    if (!this.#context.replica.machine.auth.enabled) return;
     // A stream that was opened while authentication was off has no principal yet.
     this.#principal ??= identityOf(this.#context, this.#call);
     // The identity is lost if the stream has no user, or if the user of its token was deleted or has another password now.
-    let error = lostIdentityError(this.#context, this.#principal);
+    let error = lostIdentityError(this.#context.replica, this.#principal);
     if (error === null && this.#principal !== null) {
-      const atCurrentRevision = atCurrentAuthRevision(this.#context, this.#principal);
+      const atCurrentRevision = atCurrentAuthRevision(this.#context.replica, this.#principal);
       error = this.#guard.permissionError(atCurrentRevision, null);
     }
     if (error !== null) fail(this.#call, error);
@@ -244,12 +248,12 @@ class GuardedStream implements StreamReceiver, RecheckedStream {
 
 /** Opens a stream whose token is newer than the entries applied here. Its messages wait until the token can be checked. */
 function openAfterCatchUp(
-  context: RpcContext,
+  context: CallContext,
   call: ServerCall,
   open: () => StreamReceiver,
 ): StreamReceiver {
   const stream = new DeferredStream(call, context.memory.requests);
-  linearize(context).then(
+  linearize(context.replica).then(
     () => stream.open(open),
     (error: unknown) => failWith(call, error),
   );

@@ -13,6 +13,7 @@ import type { ServerCall } from "../../../../src/grpc/service.ts";
 import { INTERNAL_ORIGIN, type Origin } from "../../../../src/state-machine/command.ts";
 import type { CallContext } from "../context.ts";
 import { ForwardedCall } from "../forward/forwarded-call.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 
 /** An authenticated caller. A name from a certificate may be empty, or may belong to no user. */
 export interface Principal extends Origin {
@@ -39,22 +40,23 @@ const NO_CREDENTIAL = new Uint8Array(0);
 
 /** Called only while authentication is on. With an invalid token the certificate is not considered. */
 export function identify(context: CallContext, call: Credentials): Identification {
+  const { replica } = context;
   const facts = tokenFactsOf(context, call);
-  if (facts === null) return identifyByCertificate(context, call);
-  const { auth } = context.machine;
+  if (facts === null) return identifyByCertificate(replica, call);
+  const { auth } = replica.machine;
   const { scheme } = context.authenticator;
   const token = facts.kind;
   if (token?.kind === "simple" && scheme.kind === "simple") {
     const user = auth.tokens.use(token.value, performance.now(), scheme.ttlMs);
     // If the token has expired here, the peer that forwarded the call may still know it.
     return user === null
-      ? identifyByPeer(context, call)
-      : identifiedAs(context, user, auth.users.get(user));
+      ? identifyByPeer(replica, call)
+      : identifiedAs(replica, user, auth.users.get(user));
   }
   if (token?.kind !== "jwt" || Date.now() >= token.value.expiresUnixMs) return INVALID_TOKEN;
   const { user, authRevision } = token.value;
   if (authRevision !== auth.revision) return OLD_AUTH_REVISION;
-  return identifiedAs(context, user, auth.users.get(user));
+  return identifiedAs(replica, user, auth.users.get(user));
 }
 
 /** Returns what the call's token says, or null if it has none. A forwarded call has these facts instead of the token. */
@@ -97,7 +99,7 @@ export function toLogin({ user, credential }: Principal): Login {
  * Returns the principal of a peer's login. Check it with `lostIdentityError`: the peer may not yet have applied the user's
  * deletion or new password.
  */
-export function fromLogin({ machine }: CallContext, { user, credential }: Login): Principal {
+export function fromLogin({ machine }: Replica, { user, credential }: Login): Principal {
   const authRevision = machine.auth.revision;
   return { user, authRevision, own: false, credential: credential.length > 0 ? credential : null };
 }
@@ -116,8 +118,8 @@ export function identityOf(context: CallContext, call: ServerCall): Principal | 
 /** Whether the call's token is newer than the entries applied here. A linearizable read then catches up with it. */
 export function isTokenAhead(context: CallContext, call: ServerCall): boolean {
   const token = tokenFactsOf(context, call)?.kind;
-  if (token?.kind === "simple") return token.value.index > context.machine.appliedIndex;
-  return token?.kind === "jwt" && token.value.authRevision > context.machine.auth.revision;
+  if (token?.kind === "simple") return token.value.index > context.replica.machine.appliedIndex;
+  return token?.kind === "jwt" && token.value.authRevision > context.replica.machine.auth.revision;
 }
 
 /**
@@ -126,11 +128,8 @@ export function isTokenAhead(context: CallContext, call: ServerCall): boolean {
  * - The stream has no principal, and authentication has been enabled since it was opened.
  * - The user of the stream's token was deleted, or has another password. A certificate stays valid without a user.
  */
-export function lostIdentityError(
-  context: CallContext,
-  principal: Principal | null,
-): ApiError | null {
-  const { auth } = context.machine;
+export function lostIdentityError(replica: Replica, principal: Principal | null): ApiError | null {
+  const { auth } = replica.machine;
   if (!auth.enabled) return null;
   if (principal === null) return API_ERRORS.userEmpty;
   if (principal.credential === null) return null;
@@ -141,11 +140,8 @@ export function lostIdentityError(
 }
 
 /** Returns an error if users or roles have changed since the caller was authorized, and null otherwise. */
-export function authRevisionError(
-  context: CallContext,
-  principal: Principal | null,
-): ApiError | null {
-  const { auth } = context.machine;
+export function authRevisionError(replica: Replica, principal: Principal | null): ApiError | null {
+  const { auth } = replica.machine;
   if (!auth.enabled) return null;
   if (principal === null) return API_ERRORS.userEmpty;
   return principal.authRevision === auth.revision ? null : API_ERRORS.authOldRevision;
@@ -156,11 +152,8 @@ export function authRevisionError(
  * request with a certificate whose name is not a user, but every release rejects an entry with such a name. So in that case, the
  * member proposes the request as its own.
  */
-export function originForAnyCaller(
-  context: CallContext,
-  principal: Principal | null,
-): Origin | null {
-  const isNoUser = principal !== null && context.machine.auth.users.get(principal.user) === null;
+export function originForAnyCaller(replica: Replica, principal: Principal | null): Origin | null {
+  const isNoUser = principal !== null && replica.machine.auth.users.get(principal.user) === null;
   return isNoUser ? INTERNAL_ORIGIN : principal;
 }
 
@@ -168,8 +161,8 @@ export function originForAnyCaller(
  * Returns the same principal at the current auth revision, so that a long stream can be checked against the current permissions.
  * Does not prolong a token.
  */
-export function atCurrentAuthRevision(context: CallContext, principal: Principal): Principal {
-  return { ...principal, authRevision: context.machine.auth.revision };
+export function atCurrentAuthRevision(replica: Replica, principal: Principal): Principal {
+  return { ...principal, authRevision: replica.machine.auth.revision };
 }
 
 /**
@@ -183,7 +176,8 @@ export function nameOfCaller(context: CallContext, caller: Credentials): string 
     return typeof name === "string" ? name : "";
   }
   const token = facts.kind;
-  if (token?.kind === "simple") return context.machine.auth.tokens.userOf(token.value) ?? "";
+  if (token?.kind === "simple")
+    return context.replica.machine.auth.tokens.userOf(token.value) ?? "";
   return token?.value.user ?? "";
 }
 
@@ -197,25 +191,25 @@ export function tokenOf(call: Credentials): string | null {
  * Requests of the JSON gateway are not identified by certificate, as in etcd, where the gateway is itself a client with a
  * certificate that names no user.
  */
-function identifyByCertificate(context: CallContext, call: Credentials): Identification {
-  if (call instanceof ForwardedCall) return identifyByPeer(context, call);
-  if (!context.config.clientCertAuth || call.header("grpcgateway-accept") !== undefined)
+function identifyByCertificate(replica: Replica, call: Credentials): Identification {
+  if (call instanceof ForwardedCall) return identifyByPeer(replica, call);
+  if (!replica.config.clientCertAuth || call.header("grpcgateway-accept") !== undefined)
     return ANONYMOUS;
   if (call.certificate === null) return ANONYMOUS;
   const name = call.certificate.subject.CN;
-  return identifiedAs(context, typeof name === "string" ? name : "", null);
+  return identifiedAs(replica, typeof name === "string" ? name : "", null);
 }
 
 /** Accepts the user whom the forwarding peer has authenticated. Only the peer port creates a `ForwardedCall`. */
-function identifyByPeer(context: CallContext, call: Credentials): Identification {
+function identifyByPeer(replica: Replica, call: Credentials): Identification {
   const denied = hasToken(call) ? INVALID_TOKEN : ANONYMOUS;
   if (!(call instanceof ForwardedCall) || call.head.login === null) return denied;
-  const principal = fromLogin(context, call.head.login);
-  return lostIdentityError(context, principal) === null ? { kind: "known", principal } : denied;
+  const principal = fromLogin(replica, call.head.login);
+  return lostIdentityError(replica, principal) === null ? { kind: "known", principal } : denied;
 }
 
-function identifiedAs(context: CallContext, user: string, record: User | null): Identification {
-  const authRevision = context.machine.auth.revision;
+function identifiedAs(replica: Replica, user: string, record: User | null): Identification {
+  const authRevision = replica.machine.auth.revision;
   const credential = record?.password ?? null;
   return { kind: "known", principal: { user, authRevision, own: false, credential } };
 }

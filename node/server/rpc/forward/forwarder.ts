@@ -14,7 +14,7 @@ import type {
 } from "../../../../src/grpc/service.ts";
 import { fail, failWith } from "../../../replica/consensus/fail.ts";
 import { WINDOW_BYTES } from "../../../replica/peer/dialer.ts";
-import type { RpcContext } from "../context.ts";
+import type { ForwardContext } from "./context.ts";
 import type { ArrivedCall } from "../routing/facts.ts";
 import { DeferredStream } from "../waiting-messages.ts";
 import type { Outbound } from "./relayed-call.ts";
@@ -32,13 +32,13 @@ export class Forwarder {
   forwardedCount = 0;
   /** Calls and streams that peers have forwarded to this member, and that are still open. host.ts counts them. */
   hostedCount = 0;
-  readonly #context: RpcContext;
+  readonly #context: ForwardContext;
   readonly #outbound: Outbound = {
     calls: new Map(),
     paused: new Map(),
   };
 
-  constructor(context: RpcContext) {
+  constructor(context: ForwardContext) {
     this.#context = context;
   }
 
@@ -108,10 +108,10 @@ export class Forwarder {
   tick(): void {
     for (const relayed of this.#outbound.calls.values()) {
       if (relayed.isAbandoned) relayed.cancel();
-      else if (this.#context.links.activeSinceMs(relayed.peer) === null) relayed.abort();
+      else if (this.#context.replica.links.activeSinceMs(relayed.peer) === null) relayed.abort();
     }
     const { paused } = this.#outbound;
-    const longAgoMs = performance.now() - this.#context.config.electionMs;
+    const longAgoMs = performance.now() - this.#context.replica.config.electionMs;
     for (const [relayed, sinceMs] of paused) {
       if (paused.size <= LONG_PAUSED_MAX || sinceMs > longAgoMs) break;
       relayed.onUnread();

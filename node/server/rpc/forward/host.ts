@@ -17,26 +17,21 @@ import {
 } from "../../../../src/grpc/service.ts";
 import { fail, failWith } from "../../../replica/consensus/fail.ts";
 import { hasChecksum } from "../../../replica/peer/checksum.ts";
-import type { RpcContext } from "../context.ts";
+import type { PeerContext } from "../context.ts";
 import { reasonToRejectPeer } from "../peers/refuse-peer.ts";
 import { ALL_RPCS } from "../rpcs.ts";
 import { ForwardedCall } from "./forwarded-call.ts";
-import type { Forwarder } from "./forwarder.ts";
 
 /** The methods that may be forwarded, because every member gives the same answer. */
 const PORTABLE_PATHS: ReadonlySet<string> = new Set(
   ALL_RPCS.filter(({ isPortable }) => isPortable).map(({ spec }) => spec.path),
 );
 
-export interface HostContext extends RpcContext {
-  readonly forwarder: Forwarder;
-}
-
 /**
  * Receives one stream of `Peer.Forward`, called the carrier. Its first message has the head, which describes the client's call.
  */
 export class HostedCall implements StreamReceiver {
-  readonly #context: HostContext;
+  readonly #context: PeerContext;
   readonly #clientRouter: Router;
   readonly #carrier: StreamCall;
   #call: ForwardedCall | null = null;
@@ -45,7 +40,7 @@ export class HostedCall implements StreamReceiver {
   #receiver: StreamReceiver | null = null;
   #hasRequest = false;
 
-  constructor(context: HostContext, clientRouter: Router, carrier: StreamCall) {
+  constructor(context: PeerContext, clientRouter: Router, carrier: StreamCall) {
     this.#context = context;
     this.#clientRouter = clientRouter;
     this.#carrier = carrier;
@@ -91,11 +86,11 @@ export class HostedCall implements StreamReceiver {
     const method = head === null ? undefined : this.#clientRouter.get(head.path);
     if (head?.handshake == null || method === undefined || !PORTABLE_PATHS.has(head.path))
       return this.#reject("this call cannot be forwarded");
-    const refusal = reasonToRejectPeer(this.#context, head.handshake);
+    const refusal = reasonToRejectPeer(this.#context.replica, head.handshake);
     if (refusal !== "") return this.#reject(refusal);
     if (this.#context.diskIdentity.isApart(head.handshake.from))
       return this.#reject("the two members have different histories");
-    const call = new ForwardedCall(this.#carrier, head, this.#context);
+    const call = new ForwardedCall(this.#carrier, head, this.#context.replica);
     call.wantsChecksums = wantsChecksums;
     this.#call = call;
     this.#method = method;

@@ -17,7 +17,6 @@ import { type StreamPosition, streamPosition } from "../../../../src/api/gen/pee
 import { Status, type StreamCall, type StreamReceiver } from "../../../../src/grpc/service.ts";
 import type { MemberId } from "../../../../src/raft/types.ts";
 import { failWith } from "../../../replica/consensus/fail.ts";
-import type { RpcContext } from "../context.ts";
 import type { ArrivedCall } from "../routing/facts.ts";
 import { isForwarded, type MemberFacts } from "../routing/route.ts";
 import { WaitingMessages } from "../waiting-messages.ts";
@@ -26,11 +25,19 @@ import type { Forwarder } from "./forwarder.ts";
 import type { MovableStream } from "./movable.ts";
 import type { RelayedStream } from "./relayed-stream.ts";
 import { RenewalTrail, WatchTrail } from "./trail.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
+import type { Accounts } from "../../../base/config/memory.ts";
+import type { States } from "../../../replica/consensus/states.ts";
+import type { WatchStore } from "../../../../src/mvcc/watch/watch-store.ts";
 
 /** `position` is null for a new stream. */
 export type OpenMovable = (position: StreamPosition | null) => MovableStream;
 
-export interface MoveContext extends RpcContext {
+export interface MoveContext {
+  readonly replica: Replica;
+  readonly memory: Accounts;
+  readonly states: States;
+  readonly watch: WatchStore;
   readonly forwarder: Forwarder;
 }
 
@@ -133,7 +140,8 @@ export class MovingStream implements StreamReceiver {
 
   /** Returns the peer that should serve the stream, or null for this member. */
   #wantedPeer(): MemberId | null {
-    const { machine, states } = this.#context;
+    const { states } = this.#context;
+    const { machine } = this.#context.replica;
     if (!isForwarded(this.#member, this.#facts) || this.#member.isStandInLost) return null;
     return machine.store.revision < this.#staysUntilRevision ? null : states.forwardingPeer;
   }

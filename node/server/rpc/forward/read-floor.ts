@@ -8,6 +8,7 @@ import { KV } from "../../../../src/api/gen/methods.ts";
 import { DecodeError, openReader } from "../../../../src/api/reader.ts";
 import { EMPTY } from "../../../../src/base/bytes.ts";
 import type { Replica } from "../../../replica/consensus/replica.ts";
+import type { States } from "../../../replica/consensus/states.ts";
 
 export interface Floor {
   /** An applied index. It also covers changes that make no revision, such as those of permissions. */
@@ -22,7 +23,10 @@ export const BELOW_FLOOR: ApiError = {
   text: "quorate: this member's data is older than the responses that it has passed on from its peers: use another member",
 };
 
-type FloorContext = Pick<Replica, "machine" | "states">;
+interface FloorContext {
+  readonly replica: Replica;
+  readonly states: States;
+}
 
 export class ReadFloor {
   readonly #context: FloorContext;
@@ -53,7 +57,7 @@ export class ReadFloor {
   mustWaitFor(floor: Floor): boolean {
     if (floor === NO_FLOOR) return false;
     const { index, revision } = this.inForce(floor);
-    const { machine } = this.#context;
+    const { machine } = this.#context.replica;
     return machine.appliedIndex < index || machine.store.revision < revision;
   }
 }

@@ -8,7 +8,7 @@ import { DAMAGED_MESSAGE } from "../../../replica/peer/checksum.ts";
 import { makeHandshake } from "../../../replica/peer/handshake.ts";
 import { Relay, type RelayListener } from "../../../replica/peer/relay.ts";
 import { certificateName } from "../../../base/tls/certificate-name.ts";
-import type { RpcContext } from "../context.ts";
+import type { ForwardContext } from "./context.ts";
 import type { ArrivedCall } from "../routing/facts.ts";
 import { loginFor, tokenFactsOf } from "../access/principal.ts";
 import { headerRevisionOf } from "./read-floor.ts";
@@ -22,13 +22,13 @@ export interface Outbound {
 
 export abstract class RelayedCall<Call extends ServerCall = ServerCall> implements RelayListener {
   readonly peer: MemberId;
-  protected readonly context: RpcContext;
+  protected readonly context: ForwardContext;
   protected readonly outbound: Outbound;
   protected readonly facts: ArrivedCall<Call>;
   protected readonly relay: Relay;
   readonly #lane: Lane;
 
-  constructor(context: RpcContext, outbound: Outbound, facts: ArrivedCall<Call>, lane: Lane) {
+  constructor(context: ForwardContext, outbound: Outbound, facts: ArrivedCall<Call>, lane: Lane) {
     this.peer = assertDefined(
       context.states.forwardingPeer,
       "a member that forwards has a forwarding peer",
@@ -37,7 +37,11 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
     this.outbound = outbound;
     this.facts = facts;
     this.#lane = lane;
-    this.relay = new Relay(context.memory.requests, context.peers.clientOf(this.peer, lane), this);
+    this.relay = new Relay(
+      context.memory.requests,
+      context.replica.peers.clientOf(this.peer, lane),
+      this,
+    );
     outbound.calls.set(facts.call, this);
   }
 
@@ -56,7 +60,7 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
   }
 
   onDamaged(): void {
-    this.context.logger.warn({ peer: this.peer }, DAMAGED_MESSAGE);
+    this.context.replica.logger.warn({ peer: this.peer }, DAMAGED_MESSAGE);
   }
 
   /** Called if the call should leave the forwarding peer, because its client has long stopped reading. */
@@ -94,7 +98,8 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
 
   protected buildHead(more: Pick<ForwardHead, "position" | "replyBytesMax">): ForwardHead {
     const { context, peer } = this;
-    const { floor, identity, machine } = context;
+    const { floor } = context;
+    const { identity, machine } = context.replica;
     const { call, requiresLeader } = this.facts;
     return {
       handshake: makeHandshake(identity, peer),

@@ -13,7 +13,7 @@ import { UNREAD } from "../../../../src/grpc/send/lost-reply.ts";
 import type { Status, StreamCall, StreamReceiver } from "../../../../src/grpc/service.ts";
 import { fail } from "../../../replica/consensus/fail.ts";
 import { WINDOW_BYTES } from "../../../replica/peer/dialer.ts";
-import type { RpcContext } from "../context.ts";
+import type { ForwardContext } from "./context.ts";
 import type { ArrivedCall } from "../routing/facts.ts";
 import { isOverflowing, STREAM_OVERFLOW } from "../waiting-messages.ts";
 import { BELOW_FLOOR } from "./read-floor.ts";
@@ -46,7 +46,7 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
   #responseCount = 0;
 
   constructor(
-    context: RpcContext,
+    context: ForwardContext,
     outbound: Outbound,
     facts: ArrivedCall<StreamCall>,
     move: Move | null,

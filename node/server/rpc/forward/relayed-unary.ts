@@ -12,7 +12,7 @@ import { ConnectionShare } from "../../../../src/grpc/connection-share.ts";
 import type { Failure, Status, UnaryCall } from "../../../../src/grpc/service.ts";
 import { fail } from "../../../replica/consensus/fail.ts";
 import { WINDOW_BYTES } from "../../../replica/peer/dialer.ts";
-import type { RpcContext } from "../context.ts";
+import type { ForwardContext } from "./context.ts";
 import type { ArrivedCall } from "../routing/facts.ts";
 import { SHORT_REPLY_BYTES } from "../range/read-size.ts";
 import { BELOW_FLOOR } from "./read-floor.ts";
@@ -39,7 +39,7 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
   #parts: RelayedParts | null = null;
 
   constructor(
-    context: RpcContext,
+    context: ForwardContext,
     outbound: Outbound,
     facts: ArrivedCall<UnaryCall>,
     request: Uint8Array,
@@ -51,7 +51,7 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
     this.#reroute = reroute;
     this.#requestBytes = RELAY_BYTES + REQUEST_COPIES * request.length;
     // A reply with more than one value comes in parts, which do not queue in the connection.
-    this.#connectionBytes = Math.min(reservedBytes, context.config.maxRequestBytes);
+    this.#connectionBytes = Math.min(reservedBytes, context.replica.config.maxRequestBytes);
     this.#share = new ConnectionShare(context.memory.responses, call);
     call.countKept?.(this.#requestBytes);
     call.expectReply(this.#connectionBytes);

@@ -81,7 +81,7 @@ interface Request {
 
 export class WatchTrail implements Trail {
   staysUntilRevision = 0;
-  readonly #context: Pick<WatchContext, "machine">;
+  readonly #context: Pick<WatchContext, "replica">;
   readonly #shadow: Shadow;
   #authorized: StreamPosition;
   #nextWatchId: number;
@@ -95,7 +95,7 @@ export class WatchTrail implements Trail {
   /** The event of `overtakenAt`, which the forwarding peer may have delivered since. */
   #overtaking = { watchId: 0n, revision: 0 };
 
-  constructor(start: StreamPosition, context: Pick<WatchContext, "machine" | "watch">) {
+  constructor(start: StreamPosition, context: Pick<WatchContext, "replica" | "watch">) {
     this.#context = context;
     this.#shadow = new Shadow(context.watch, (watchId, revision) => {
       if (this.overtakenAt === 0) this.#overtaking = { watchId: BigInt(watchId), revision };
@@ -195,7 +195,7 @@ export class WatchTrail implements Trail {
     // The compaction has taken nothing from such a watcher. The forwarding peer has found that it comes from another history.
     if (watcher.nextRevision >= compactRevision) return false;
     const nextRevision = this.#shadow.advance(toWatchId(watchId), watcher.nextRevision);
-    return nextRevision >= this.#context.machine.store.compactRevision;
+    return nextRevision >= this.#context.replica.machine.store.compactRevision;
   }
 
   #onCreated({ canceled, header, watchId }: WatchResponse): void {

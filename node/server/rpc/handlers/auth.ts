@@ -35,21 +35,18 @@ import { CommandField } from "../../../../src/state-machine/command.ts";
 import type { Reply } from "../../../../src/state-machine/reply.ts";
 import { EntryKind } from "../../../../src/raft/types.ts";
 import { fail, failWith } from "../../../replica/consensus/fail.ts";
-import {
-  linearize,
-  proposeCall,
-  proposeInternal,
-  type Answer,
-} from "../../../replica/consensus/propose.ts";
+import { linearize, proposeInternal } from "../../../replica/consensus/propose.ts";
 import type { CallContext } from "../context.ts";
 import type { Unary } from "../row.ts";
 import { answerInSlot } from "./reply-slots.ts";
 import { answerWithHeader, headerOf } from "../headers.ts";
 import { authRevisionError, type Principal } from "../access/principal.ts";
+import type { Answer } from "../write/proposal.ts";
+import { proposeCall } from "../write/write.ts";
 
-const answerRoleAdd: Answer<CallContext> = answerWithHeader(encodeAuthRoleAddResponse);
-const answerUserAdd: Answer<CallContext> = answerWithHeader(encodeAuthUserAddResponse);
-const answerPassword: Answer<CallContext> = answerWithHeader(encodeAuthUserChangePasswordResponse);
+const answerRoleAdd: Answer = answerWithHeader(encodeAuthRoleAddResponse);
+const answerUserAdd: Answer = answerWithHeader(encodeAuthUserAddResponse);
+const answerPassword: Answer = answerWithHeader(encodeAuthUserChangePasswordResponse);
 
 /** Names become keys in a snapshot, so they must not be longer than the keys that etcd can use. */
 const NAME_TOO_LONG: ApiError = {
@@ -61,18 +58,19 @@ function isTooLong(name: string): boolean {
   return Buffer.byteLength(name) > KEY_BYTES_MAX;
 }
 
-export const roleAdd: Unary = (context, call, message, principal) => {
+export const roleAdd: Unary<CallContext> = (context, call, message, principal) => {
   if (isTooLong(decodeAuthRoleAddRequest(message).name)) fail(call, NAME_TOO_LONG);
-  else proposeCall(context, call, CommandField.authRoleAdd, message, answerRoleAdd, principal);
+  else
+    proposeCall(context.replica, call, CommandField.authRoleAdd, message, answerRoleAdd, principal);
 };
 
-export const userAdd: Unary = (context, call, message, principal) => {
+export const userAdd: Unary<CallContext> = (context, call, message, principal) => {
   const { name, password, options, hashedPassword } = decodeAuthUserAddRequest(message);
   const propose = (hash: string): void => {
     const body = encodeAuthUserAddRequest(
       authUserAddRequest({ name, options, hashedPassword: hash }),
     );
-    proposeCall(context, call, CommandField.authUserAdd, body, answerUserAdd, principal);
+    proposeCall(context.replica, call, CommandField.authUserAdd, body, answerUserAdd, principal);
   };
   if (isTooLong(name)) fail(call, NAME_TOO_LONG);
   else if (options?.noPassword === true) propose("");
@@ -80,16 +78,16 @@ export const userAdd: Unary = (context, call, message, principal) => {
 };
 
 /** With an empty password and no hash, no password works for the user from then on. */
-export const userChangePassword: Unary = (context, call, message, principal) => {
+export const userChangePassword: Unary<CallContext> = (context, call, message, principal) => {
   const { name, password, hashedPassword } = decodeAuthUserChangePasswordRequest(message);
-  const stored = context.machine.auth.users.get(name)?.password;
+  const stored = context.replica.machine.auth.users.get(name)?.password;
   const currentHash = stored === undefined ? null : Buffer.from(stored).toString("latin1");
   const given = { password, hashedPassword, isEmptyAPassword: false, currentHash };
   hashAndPropose(context, call, given, (hash) => {
     const request = authUserChangePasswordRequest({ name, hashedPassword: hash });
     const body = encodeAuthUserChangePasswordRequest(request);
     proposeCall(
-      context,
+      context.replica,
       call,
       CommandField.authUserChangePassword,
       body,
@@ -135,41 +133,42 @@ function hashAndPropose(
   }
 }
 
-export const userGet: Unary = (context, call, message, principal) => {
+export const userGet: Unary<CallContext> = (context, call, message, principal) => {
   const { name } = decodeAuthUserGetRequest(message);
   readAuth(context, call, principal, (header) => {
-    const user = context.machine.auth.users.get(name);
+    const user = context.replica.machine.auth.users.get(name);
     if (user === null) return API_ERRORS.userNotFound;
     return encodeAuthUserGetResponse({ header, roles: user.roles });
   });
 };
 
-export const userList: Unary = (context, call, _, principal) => {
+export const userList: Unary<CallContext> = (context, call, _, principal) => {
   readAuth(context, call, principal, (header) =>
-    encodeAuthUserListResponse({ header, users: context.machine.auth.users.names() }),
+    encodeAuthUserListResponse({ header, users: context.replica.machine.auth.users.names() }),
   );
 };
 
-export const roleGet: Unary = (context, call, message, principal) => {
+export const roleGet: Unary<CallContext> = (context, call, message, principal) => {
   const { role } = decodeAuthRoleGetRequest(message);
   readAuth(context, call, principal, (header) => {
-    const perm = context.machine.auth.permissionsOf(role);
+    const perm = context.replica.machine.auth.permissionsOf(role);
     return perm === null ? API_ERRORS.roleNotFound : encodeAuthRoleGetResponse({ header, perm });
   });
 };
 
-export const roleList: Unary = (context, call, _, principal) => {
+export const roleList: Unary<CallContext> = (context, call, _, principal) => {
   readAuth(context, call, principal, (header) =>
-    encodeAuthRoleListResponse({ header, roles: context.machine.auth.roles.names() }),
+    encodeAuthRoleListResponse({ header, roles: context.replica.machine.auth.roles.names() }),
   );
 };
 
 /** Needs no permission: clients call it to find out whether they need a password. */
 export function authStatus(context: CallContext, call: UnaryCall): void {
-  linearize(context).then(
+  const { replica } = context;
+  linearize(replica).then(
     () => {
-      const { enabled, revision: authRevision } = context.machine.auth;
-      const header = headerOf(context, context.machine.store.revision);
+      const { enabled, revision: authRevision } = replica.machine.auth;
+      const header = headerOf(replica, replica.machine.store.revision);
       call.reply(encodeAuthStatusResponse({ header, enabled, authRevision }));
     },
     (error: unknown) => failWith(call, error),
@@ -183,11 +182,12 @@ function readAuth(
   principal: Principal | null,
   answer: (header: ResponseHeader) => Uint8Array | ApiError,
 ): void {
-  linearize(context)
+  linearize(context.replica)
     .then(() =>
       answerInSlot(context, call, () => {
-        const error = authRevisionError(context, principal);
-        const response = error ?? answer(headerOf(context, context.machine.store.revision));
+        const error = authRevisionError(context.replica, principal);
+        const response =
+          error ?? answer(headerOf(context.replica, context.replica.machine.store.revision));
         if (response instanceof Uint8Array) call.reply(response);
         else fail(call, response);
       }),
@@ -202,7 +202,10 @@ export function authenticate(context: CallContext, call: UnaryCall, message: Uin
   const { name, password } = decodeAuthenticateRequest(message);
   login(context, call, name, password).then(
     ({ token, reply }) => {
-      const header = headerOf(context, reply?.revision ?? context.machine.store.revision);
+      const header = headerOf(
+        context.replica,
+        reply?.revision ?? context.replica.machine.store.revision,
+      );
       call.reply(encodeAuthenticateResponse({ header, token }));
     },
     (error: unknown) => failWith(call, error),
@@ -225,13 +228,14 @@ async function login(
   name: string,
   password: string,
 ): Promise<Login> {
-  await linearize(context);
+  const { replica } = context;
+  await linearize(replica);
   for (let attempt = 0; attempt < AUTHENTICATE_ATTEMPTS; attempt++) {
-    const { auth } = context.machine;
+    const { auth } = replica.machine;
     if (!auth.enabled) throw toError(API_ERRORS.authNotEnabled);
     const { revision: authRevision } = auth;
     await checkPassword(context, call, name, password);
-    if (context.machine.auth.revision !== authRevision) continue;
+    if (replica.machine.auth.revision !== authRevision) continue;
     const granted = await grantToken(context, name, authRevision);
     if (granted !== null) return granted;
   }
@@ -244,14 +248,15 @@ async function checkPassword(
   name: string,
   password: string,
 ): Promise<void> {
-  const user = context.machine.auth.users.get(name);
+  const { replica } = context;
+  const user = replica.machine.auth.users.get(name);
   if (user !== null && hasNoPassword(user)) {
-    context.logger.warn({ user: name }, "login failed: the user has no password");
+    replica.logger.warn({ user: name }, "login failed: the user has no password");
     throw toError(API_ERRORS.noPasswordUser);
   }
   const hash = user === null ? null : Buffer.from(user.password).toString("latin1");
   if (await context.authenticator.passwords.matches(password, hash, call, name)) return;
-  context.logger.warn({ user: name }, "login failed: wrong password");
+  replica.logger.warn({ user: name }, "login failed: wrong password");
   throw toError(API_ERRORS.authFailed);
 }
 
@@ -273,7 +278,7 @@ async function grantToken(
   // With `own`, the entry needs no permission. It still fails if users or roles have changed since `authRevision`.
   const origin = { user: "", authRevision, own: true };
   const { authenticate: field } = CommandField;
-  const reply = await proposeInternal(context, field, body, EntryKind.normal, origin);
+  const reply = await proposeInternal(context.replica, field, body, EntryKind.normal, origin);
   if (reply.kind === "authenticated") return { token: `${prefix}.${reply.index}`, reply };
   if (reply.kind === "error" && reply.error !== API_ERRORS.authOldRevision)
     throw toError(reply.error);

@@ -40,40 +40,42 @@ const NOT_READY = API_ERRORS.learnerNotReady.text;
 /** As in etcd, the headers of this service have no revision. */
 const NO_REVISION = 0;
 
-export const memberList: Unary = (context, call, message, principal) => {
+export const memberList: Unary<ClusterContext> = (context, call, message, principal) => {
+  const { replica } = context;
   const { linearizable } = decodeMemberListRequest(message);
   const answer = (): void => {
     // Users or roles may have changed since the call was authorized.
-    const authError = authRevisionError(context, principal);
-    const header = headerOf(context, NO_REVISION);
+    const authError = authRevisionError(replica, principal);
+    const header = headerOf(replica, NO_REVISION);
     if (authError !== null) fail(call, authError);
-    else call.reply(encodeMemberListResponse({ header, members: apiMembers(context) }));
+    else call.reply(encodeMemberListResponse({ header, members: apiMembers(replica) }));
   };
   // A member that runs on a wrong disk, which has lost data or has another history, gives no linearizable answer.
   const wrongDiskError = dataWithheldError(context);
   if (!linearizable) answer();
   else if (wrongDiskError !== null) failWith(call, wrongDiskError);
-  else linearize(context).then(answer, (error: unknown) => failWith(call, error));
+  else linearize(replica).then(answer, (error: unknown) => failWith(call, error));
 };
 
 export function memberAdd(context: ClusterContext, call: UnaryCall, message: Uint8Array): void {
+  const { replica } = context;
   const { peerUrls: given, isLearner } = decodeMemberAddRequest(message);
   const peerUrls = parsePeerUrls(given);
   if (peerUrls === null) {
     fail(call, API_ERRORS.memberBadUrls);
     return;
   }
-  const id = memberId(peerUrls, context.config.initialClusterToken, Date.now());
+  const id = memberId(peerUrls, replica.config.initialClusterToken, Date.now());
   const member = storedMember({ id, peerUrls, isLearner });
   const kind = isLearner ? MembershipChangeKind.addLearner : MembershipChangeKind.addVoter;
   const validate = (): ApiError | null =>
     strictReconfigError(context, isLearner ? "addLearner" : "addVoter", id) ??
-    takenUrlError(context, member) ??
-    (isLearner ? learnerLimitError(context) : null);
+    takenUrlError(replica, member) ??
+    (isLearner ? learnerLimitError(replica) : null);
   changeMembers(context, { kind, member }, validate).then(
     () => {
-      const header = headerOf(context, NO_REVISION);
-      const members = apiMembers(context);
+      const header = headerOf(replica, NO_REVISION);
+      const members = apiMembers(replica);
       call.reply(encodeMemberAddResponse({ header, member: toApiMember(member), members }));
     },
     (error: unknown) => failWith(call, error),
@@ -81,25 +83,27 @@ export function memberAdd(context: ClusterContext, call: UnaryCall, message: Uin
 }
 
 export function memberRemove(context: ClusterContext, call: UnaryCall, message: Uint8Array): void {
+  const { replica } = context;
   const id = decodeMemberRemoveRequest(message).id as MemberId;
   const change = { kind: MembershipChangeKind.remove, member: storedMember({ id }) };
   const validate = (): ApiError | null => strictReconfigError(context, "remove", id);
   // Validate once in advance, so that a removal that is rejected does not move the leadership.
   validateUpToDate(context, validate)
-    .then(() => transferBeforeRemoval(context, id))
+    .then(() => transferBeforeRemoval(replica, context.states, id))
     .then(() => changeMembers(context, change, validate))
     // Make the removal durable here first, because the removed member may be deleted as soon as the call is answered.
-    .then(() => context.loop.saved())
+    .then(() => replica.loop.saved())
     .then(
       () => {
-        const header = headerOf(context, NO_REVISION);
-        call.reply(encodeMemberRemoveResponse({ header, members: apiMembers(context) }));
+        const header = headerOf(replica, NO_REVISION);
+        call.reply(encodeMemberRemoveResponse({ header, members: apiMembers(replica) }));
       },
       (error: unknown) => failWith(call, error),
     );
 }
 
 export function memberUpdate(context: ClusterContext, call: UnaryCall, message: Uint8Array): void {
+  const { replica } = context;
   const { id, peerUrls: given } = decodeMemberUpdateRequest(message);
   const peerUrls = parsePeerUrls(given);
   if (peerUrls === null) {
@@ -109,11 +113,11 @@ export function memberUpdate(context: ClusterContext, call: UnaryCall, message: 
   const change = { kind: MembershipChangeKind.update, member: storedMember({ id, peerUrls }) };
   // An unknown member passes here, so that the state machine reports it as not found.
   const validate = (): ApiError | null =>
-    context.machine.members.get(id) === null ? null : takenUrlError(context, change.member);
+    replica.machine.members.get(id) === null ? null : takenUrlError(replica, change.member);
   changeMembers(context, change, validate).then(
     () => {
-      const header = headerOf(context, NO_REVISION);
-      call.reply(encodeMemberUpdateResponse({ header, members: apiMembers(context) }));
+      const header = headerOf(replica, NO_REVISION);
+      call.reply(encodeMemberUpdateResponse({ header, members: apiMembers(replica) }));
     },
     (error: unknown) => failWith(call, error),
   );
@@ -124,35 +128,36 @@ export function memberUpdate(context: ClusterContext, call: UnaryCall, message: 
  * the response is also the leader's, since other members may lag. The member that the client has called adds the header, in
  * `finish`.
  */
-export const memberPromote: LeaderCall<typeof Peer.memberPromote> = {
+export const memberPromote: LeaderCall<ClusterContext, typeof Peer.memberPromote> = {
   via: Peer.memberPromote,
   kind: "write",
   async run(context, { id }) {
     const change = { kind: MembershipChangeKind.promote, member: storedMember({ id }) };
     await changeMembers(context, change, () => promotionError(context, id));
-    context.stats.learnerPromotions++;
-    return { header: null, members: apiMembers(context) };
+    context.replica.stats.learnerPromotions++;
+    return { header: null, members: apiMembers(context.replica) };
   },
-  finish: (context, { members }) => ({ header: headerOf(context, NO_REVISION), members }),
+  finish: (context, { members }) => ({ header: headerOf(context.replica, NO_REVISION), members }),
 };
 
 function promotionError(context: ClusterContext, id: bigint): ApiError | null {
-  const member = context.machine.members.get(id);
-  const status = context.raftStatus();
+  const { replica } = context;
+  const member = replica.machine.members.get(id);
+  const status = replica.raftStatus();
   if (status.role !== "leader") return API_ERRORS.notLeader;
   if (member === null) return API_ERRORS.memberNotFound;
   if (!member.isLearner) return API_ERRORS.memberNotLearner;
   const progress = status.progress.find((peer) => peer.id === id);
   if (progress === undefined || progress.match < status.lastIndex * READY_SHARE) {
-    const failures = context.stats.promotionFailures;
+    const failures = replica.stats.promotionFailures;
     failures.set(NOT_READY, (failures.get(NOT_READY) ?? 0) + 1);
     return API_ERRORS.learnerNotReady;
   }
   return strictReconfigError(context, "promote", id as MemberId);
 }
 
-export function apiMembers(context: Pick<Replica, "machine">): readonly ApiMember[] {
-  return context.machine.members.list().map(toApiMember);
+export function apiMembers(replica: Pick<Replica, "machine">): readonly ApiMember[] {
+  return replica.machine.members.list().map(toApiMember);
 }
 
 function toApiMember(member: Member): ApiMember {
@@ -164,14 +169,14 @@ function toApiMember(member: Member): ApiMember {
  * Returns an error if another member has one of these peer URLs, even in another spelling. The state machine compares only the
  * text of URLs. That cannot change, because existing entries must keep their outcome.
  */
-function takenUrlError(context: ClusterContext, { id, peerUrls }: Member): ApiError | null {
-  const others = context.machine.members.list().filter((other) => other.id !== id);
+function takenUrlError(replica: Replica, { id, peerUrls }: Member): ApiError | null {
+  const others = replica.machine.members.list().filter((other) => other.id !== id);
   const taken = others.flatMap((other) => other.peerUrls);
   const isTaken = peerUrls.some((url) => taken.some((each) => isSameUrl(each, url)));
   return isTaken ? API_ERRORS.peerUrlExists : null;
 }
 
-function learnerLimitError(context: ClusterContext): ApiError | null {
-  const learners = context.machine.members.list().filter((member) => member.isLearner).length;
-  return learners >= context.config.maxLearners ? API_ERRORS.tooManyLearners : null;
+function learnerLimitError(replica: Replica): ApiError | null {
+  const learners = replica.machine.members.list().filter((member) => member.isLearner).length;
+  return learners >= replica.config.maxLearners ? API_ERRORS.tooManyLearners : null;
 }

@@ -1,14 +1,12 @@
 /** Tells an administrator how old the data of a member without a leader is. Such a member may be the last that has survived. */
 import { span } from "../../../../src/base/time-text.ts";
 import { NO_MEMBER } from "../../../../src/raft/types.ts";
-import type { RpcContext } from "../context.ts";
-
-export type AgeContext = Pick<RpcContext, "floor" | "leader" | "logTimes" | "machine">;
+import type { MaintenanceContext } from "../context.ts";
 
 /** Returns an empty text if the member has a leader. */
-export function ageWarning(context: AgeContext): string {
-  if (context.leader() !== NO_MEMBER) return "";
-  const { revision } = context.machine.store;
+export function ageWarning(context: MaintenanceContext): string {
+  if (context.replica.leader() !== NO_MEMBER) return "";
+  const { revision } = context.replica.machine.store;
   const { last } = context.logTimes;
   const acknowledged = context.floor.highest.revision;
   const sentences = [

@@ -16,10 +16,11 @@ import {
 } from "../../../replica/consensus/cluster-version.ts";
 import { fail, failWith } from "../../../replica/consensus/fail.ts";
 import { linearize } from "../../../replica/consensus/propose.ts";
-import type { ClusterContext } from "../context.ts";
+import type { CallContext } from "../context.ts";
 import { headerOf } from "../headers.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 
-export function downgrade(context: ClusterContext, call: UnaryCall, message: Uint8Array): void {
+export function downgrade(context: CallContext, call: UnaryCall, message: Uint8Array): void {
   const { action, version } = decodeDowngradeRequest(message);
   const outcome = runAction(context, action, version);
   if (outcome === null) {
@@ -28,7 +29,7 @@ export function downgrade(context: ClusterContext, call: UnaryCall, message: Uin
   }
   outcome.then(
     (clusterVersion) => {
-      const header = headerOf(context, context.machine.store.revision);
+      const header = headerOf(context.replica, context.replica.machine.store.revision);
       call.reply(encodeDowngradeResponse({ header, version: clusterVersion }));
     },
     (error: unknown) => failWith(call, error),
@@ -36,14 +37,10 @@ export function downgrade(context: ClusterContext, call: UnaryCall, message: Uin
 }
 
 /** Runs the action, and resolves with the cluster version as `major.minor`. Returns null for an unknown action. */
-function runAction(
-  context: ClusterContext,
-  action: number,
-  version: string,
-): Promise<string> | null {
+function runAction(context: CallContext, action: number, version: string): Promise<string> | null {
   switch (action) {
     case DowngradeAction.validate:
-      return validate(context, version).then(() => clusterMajorMinor(context));
+      return validate(context, version).then(() => clusterMajorMinor(context.replica));
     case DowngradeAction.enable:
       return enable(context, version);
     case DowngradeAction.cancel:
@@ -54,44 +51,47 @@ function runAction(
 }
 
 /** Rejects if the cluster cannot be downgraded to `version` now. */
-async function validate(context: ClusterContext, version: string): Promise<MinorVersion> {
+async function validate(context: CallContext, version: string): Promise<MinorVersion> {
+  const { replica } = context;
   const target = parseMinor(version);
   if (target === null) throw toError(API_ERRORS.wrongDowngradeFormat);
-  await linearize(context);
-  const allowed = olderMinor(clusterVersionOf(context.machine));
+  await linearize(replica);
+  const allowed = olderMinor(clusterVersionOf(replica.machine));
   if (target.major !== allowed.major || target.minor !== allowed.minor) {
     throw toError(API_ERRORS.invalidDowngradeTarget);
   }
-  if (context.machine.versions.downgrade.enabled) throw toError(API_ERRORS.downgradeInProcess);
-  if (context.machine.alarms.isFrozen) throw toError(FOLLOW_ERRORS.frozen);
-  if (context.machine.following.isActive) throw toError(FOLLOW_ERRORS.following);
+  if (replica.machine.versions.downgrade.enabled) throw toError(API_ERRORS.downgradeInProcess);
+  if (replica.machine.alarms.isFrozen) throw toError(FOLLOW_ERRORS.frozen);
+  if (replica.machine.following.isActive) throw toError(FOLLOW_ERRORS.following);
   return target;
 }
 
-async function enable(context: ClusterContext, version: string): Promise<string> {
+async function enable(context: CallContext, version: string): Promise<string> {
+  const { replica } = context;
   const { major, minor } = await validate(context, version);
   const targetVersion = `${major}.${minor}.0`;
-  await proposeDowngrade(context, targetVersion);
-  context.logger.info({ targetVersion }, "announced a downgrade of the cluster");
-  return clusterMajorMinor(context);
+  await proposeDowngrade(replica, targetVersion);
+  replica.logger.info({ targetVersion }, "announced a downgrade of the cluster");
+  return clusterMajorMinor(replica);
 }
 
 /** Succeeds even if there is no downgrade to cancel, as in etcd. */
-async function cancel(context: ClusterContext): Promise<string> {
+async function cancel(context: CallContext): Promise<string> {
+  const { replica } = context;
   try {
-    await linearize(context);
-    if (!context.machine.versions.downgrade.enabled) {
+    await linearize(replica);
+    if (!replica.machine.versions.downgrade.enabled) {
       throw toError(API_ERRORS.noInflightDowngrade);
     }
-    await proposeDowngrade(context, null);
-    context.logger.info({}, "canceled the downgrade of the cluster");
+    await proposeDowngrade(replica, null);
+    replica.logger.info({}, "canceled the downgrade of the cluster");
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
-    context.logger.warn({ reason }, "could not cancel a downgrade of the cluster");
+    replica.logger.warn({ reason }, "could not cancel a downgrade of the cluster");
   }
-  return clusterMajorMinor(context);
+  return clusterMajorMinor(replica);
 }
 
-function clusterMajorMinor(context: ClusterContext): string {
-  return clusterVersionOf(context.machine).replace(/\.\d+$/, "");
+function clusterMajorMinor(replica: Replica): string {
+  return clusterVersionOf(replica.machine).replace(/\.\d+$/, "");
 }

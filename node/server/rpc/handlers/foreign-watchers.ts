@@ -47,12 +47,13 @@ export async function endForeignWatchers(
 
 /** Returns whether this member now has all that was acknowledged before the call, also by a cluster that this one follows. */
 async function tryCatchUp(context: WatchContext): Promise<boolean> {
-  const wasFollowing = context.machine.following.isActive;
+  const { replica } = context;
+  const wasFollowing = replica.machine.following.isActive;
   try {
     if (wasFollowing) await context.freshness.confirm();
-    await linearize(context);
+    await linearize(replica);
   } catch {
     return false;
   }
-  return wasFollowing || !context.machine.following.isActive;
+  return wasFollowing || !replica.machine.following.isActive;
 }

@@ -1,9 +1,4 @@
-/**
- * The Lease service. Grants and revokes go through the Raft log; the leader answers renewals and remaining times.
- *
- * The calls of `context.holders` only record which client uses each lease, so that the member can explain later why a lease
- * ended.
- */
+/** The Lease service. Grants and revokes go through the Raft log; the leader answers renewals and remaining times. */
 import { API_ERRORS, toError, type ApiError } from "../../../../src/api/api-errors.ts";
 import { encodeLeaseKeepAliveResponseRaw } from "../../../../src/api/fast-encoders.ts";
 import { FOLLOW_ERRORS } from "../../../../src/api/follow-errors.ts";
@@ -52,10 +47,9 @@ import type { Reply } from "../../../../src/state-machine/reply.ts";
 import { compareKeys } from "../../../../src/state-machine/revoke.ts";
 import { fail, failWith } from "../../../replica/consensus/fail.ts";
 import { DENIED_TTL } from "../../../replica/consensus/lease-manager.ts";
-import { type Answer, linearize, proposeCall } from "../../../replica/consensus/propose.ts";
-import type { ClientConnection } from "../../../recorder/lease-holder.ts";
+import { linearize } from "../../../replica/consensus/propose.ts";
 import { systemScheduler } from "../../../base/runtime/scheduler.ts";
-import type { CallContext, LeaseContext } from "../context.ts";
+import type { LeaseContext } from "../context.ts";
 import { ForwardedCall } from "../forward/forwarded-call.ts";
 import type { MovableStream } from "../forward/movable.ts";
 import { answerWithHeader, headerOf } from "../headers.ts";
@@ -73,6 +67,10 @@ import {
 import { replyBytesMaxOf } from "../range/response-sizes.ts";
 import type { Unary } from "../row.ts";
 import { type ClientLeaderRpc, runOnLeader } from "../run-on-leader.ts";
+import { certificateName } from "../../../base/tls/certificate-name.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
+import type { Answer } from "../write/proposal.ts";
+import { proposeCall } from "../write/write.ts";
 
 /** What a lease is estimated to add to the database, as in etcd. */
 const LEASE_BYTES = 64;
@@ -84,41 +82,41 @@ const RENEWING_MAX = 10_000;
 /** A stream with more waiting IDs ends with an error. */
 const UNSTARTED_MAX = 500_000;
 
-export const grant: Unary = (context, call, message, principal) => {
+export const grant: Unary<LeaseContext> = (context, call, message, principal) => {
   const request = decodeLeaseGrantRequest(message);
-  const error = checkLeaseGrant(request, LEASE_TTL_MAX) ?? context.spaceError(LEASE_BYTES);
+  const error = checkLeaseGrant(request, LEASE_TTL_MAX) ?? context.quota.errorFor(LEASE_BYTES);
   if (error !== null) {
     fail(call, error);
     return;
   }
-  const id = request.id === NO_LEASE ? unusedLeaseId(context) : request.id;
-  const ttl = grantedTtl(request.ttl, context.config.electionMs);
-  const connection = context.holders.connectionOf(call);
-  const answer: Answer<CallContext> = (_context, _call, reply) => {
-    context.holders.onGranted(id, connection, principal?.user ?? connection.name);
-    answerGrant(context, call, reply);
+  const id = request.id === NO_LEASE ? unusedLeaseId(context.replica) : request.id;
+  const ttl = grantedTtl(request.ttl, context.replica.config.electionMs);
+  context.observers.emit("leaseCallOpened", call);
+  const answer: Answer = (replica, _call, reply) => {
+    context.observers.emit("leaseGranted", call, id, principal?.user ?? certificateName(call));
+    answerGrant(replica, call, reply);
   };
   proposeCall(
-    context,
+    context.replica,
     call,
     CommandField.leaseGrant,
     encodeLeaseGrantRequest({ id, ttl }),
     answer,
-    originForAnyCaller(context, principal),
+    originForAnyCaller(context.replica, principal),
   );
 };
 
-function unusedLeaseId(context: LeaseContext): bigint {
+function unusedLeaseId(replica: Replica): bigint {
   for (;;) {
-    const id = context.requestIds.nextLease();
-    if (!context.machine.lessor.has(id)) return id;
+    const id = replica.requestIds.nextLease();
+    if (!replica.machine.lessor.has(id)) return id;
   }
 }
 
-function answerGrant(context: LeaseContext, call: UnaryCall, reply: Reply): void {
+function answerGrant(replica: Replica, call: UnaryCall, reply: Reply): void {
   if (reply.kind !== "leaseGrant") return;
   const { id, ttl } = reply;
-  const header = headerOf(context, reply.revision);
+  const header = headerOf(replica, reply.revision);
   call.reply(encodeLeaseGrantResponse({ header, id, ttl, error: "" }));
 }
 
@@ -129,10 +127,10 @@ function answerGrant(context: LeaseContext, call: UnaryCall, reply: Reply): void
  * is applied without a permission check. That would be unsafe for a revoke. A key can be attached to the lease between this
  * member's check and the entry, and would then be deleted without permission.
  */
-export const revoke: Unary = (context, call, message, principal) => {
+export const revoke: Unary<LeaseContext> = (context, call, message, principal) => {
   const { id } = decodeLeaseRevokeRequest(message);
-  context.holders.onRevokeRequested(id, context.holders.connectionOf(call), principal?.user ?? "");
-  proposeCall(context, call, CommandField.leaseRevoke, message, answerRevoke, principal);
+  context.observers.emit("revokeRequested", call, id, principal?.user ?? "");
+  proposeCall(context.replica, call, CommandField.leaseRevoke, message, answerRevoke, principal);
 };
 
 const answerRevoke = answerWithHeader(encodeLeaseRevokeResponse);
@@ -145,7 +143,7 @@ export function openKeepAlive(
   return new KeepAliveCall(
     context,
     call,
-    position?.login == null ? null : fromLogin(context, position.login),
+    position?.login == null ? null : fromLogin(context.replica, position.login),
   );
 }
 
@@ -161,7 +159,7 @@ export function openKeepAlive(
 class KeepAliveCall implements MovableStream, Renewer {
   readonly #context: LeaseContext;
   readonly #call: StreamCall;
-  readonly #connection: ClientConnection;
+  readonly #certificateName: string;
   /** Settles when the last pending response has been sent. The next response waits for it. Null if none is pending. */
   #lastPendingResponse: Promise<void> | null = null;
   /** The renewals whose responses are pending, in order. Each is an object, because the same lease may be there several times. */
@@ -178,13 +176,14 @@ class KeepAliveCall implements MovableStream, Renewer {
     this.#principal = principal;
     this.#context = context;
     this.#call = call;
-    this.#connection = context.holders.connectionOf(call);
+    this.#certificateName = certificateName(call);
+    context.observers.emit("leaseCallOpened", call);
     this.#isTokenAhead = principal === null && isTokenAhead(context, call);
   }
 
   /** The name under which the lease's holder is recorded: the stream's user, or else the common name of its certificate. */
   get #user(): string {
-    return this.#principal?.user ?? this.#connection.name;
+    return this.#principal?.user ?? this.#certificateName;
   }
 
   onMessage(message: Uint8Array): void {
@@ -200,7 +199,7 @@ class KeepAliveCall implements MovableStream, Renewer {
 
   #renew(id: bigint): void {
     try {
-      const { following, store } = this.#context.machine;
+      const { following, store } = this.#context.replica.machine;
       const { revision } = store;
       // A renewal is forbidden in a cluster that follows another one, and for a user without the permission. This member's state
       // may be stale, so it catches up and checks again before it rejects the renewal.
@@ -218,7 +217,7 @@ class KeepAliveCall implements MovableStream, Renewer {
         this.#answer(id, revision, renewal.ttl);
         return;
       }
-      this.#context.holders.onRenewalAttempted(id, this.#connection, this.#user);
+      this.#context.observers.emit("renewalDelayed", this.#call, id, this.#user);
       const isChecked = this.#principal !== null;
       const ttl = renewedTtl(this.#context, id, { user: this.#user, isChecked }, renewal).then(
         (seconds) => (seconds === DENIED_TTL ? this.#catchUpAndRenew(id) : seconds),
@@ -234,7 +233,7 @@ class KeepAliveCall implements MovableStream, Renewer {
    * in `#answerLater`.
    */
   onRenewed(lease: LeaseView, nowMs: number): void {
-    this.#context.holders.onRenewedAt(lease, this.#connection, this.#user, nowMs);
+    this.#context.observers.emit("renewedAtOnce", this.#call, lease, this.#user, nowMs);
   }
 
   onHalfClose(): void {
@@ -272,7 +271,7 @@ class KeepAliveCall implements MovableStream, Renewer {
   }
 
   readonly #isAllowed = (id: bigint): boolean =>
-    !this.#context.machine.auth.enabled || this.#permissionError(id) === null;
+    !this.#context.replica.machine.auth.enabled || this.#permissionError(id) === null;
 
   /**
    * Returns the error if the stream's user may not renew the lease, or null if the user may. A renewal needs the permission to
@@ -288,11 +287,11 @@ class KeepAliveCall implements MovableStream, Renewer {
       if (this.#call instanceof ForwardedCall)
         this.#call.onAuthorized({ appliedIndex: 0, login: toLogin(found.principal) });
     }
-    const lost = lostIdentityError(context, this.#principal);
+    const lost = lostIdentityError(context.replica, this.#principal);
     if (lost !== null) return lost;
     // The stream may be older than the last change of users or roles, so the principal gets their current revision.
-    const currentPrincipal = atCurrentAuthRevision(context, this.#principal);
-    return context.machine.authorizer.checkLease(currentPrincipal, "leaseWrite", id);
+    const currentPrincipal = atCurrentAuthRevision(context.replica, this.#principal);
+    return context.replica.machine.authorizer.checkLease(currentPrincipal, "leaseWrite", id);
   }
 
   /**
@@ -301,34 +300,29 @@ class KeepAliveCall implements MovableStream, Renewer {
    */
   async #catchUpAndRenew(id: bigint): Promise<number> {
     const context = this.#context;
-    await linearize(context);
+    await linearize(context.replica);
     this.#isTokenAhead = false;
-    const { auth, following } = context.machine;
+    const { auth, following } = context.replica.machine;
     if (following.isActive) throw toError(FOLLOW_ERRORS.following);
     const error = auth.enabled ? this.#permissionError(id) : null;
     // This check has seen all that was committed before the renewal arrived, so the leader need not repeat it.
     const caller = { user: this.#user, isChecked: false };
     if (error === null) return await renewedTtl(context, id, caller, context.leases.renew(id));
-    context.holders.onRejected(id, this.#connection);
+    context.observers.emit("renewalRejected", this.#call, id);
     throw toError(error);
   }
 
-  /**
-   * Sends the response once `ttl` is known and all earlier responses were sent. The wait is reported to `outages`, which tells
-   * later whether the cluster was to blame for an expiry.
-   */
+  /** Sends the response once `ttl` is known and all earlier responses were sent. */
   #answerLater(id: bigint, revision: number, ttl: Promise<number>): void {
-    const { outages } = this.#context.holders;
-    const askedMs = performance.now();
-    const onSettled = (): void => outages.onAnswer(askedMs, performance.now());
-    outages.onWait(askedMs);
-    ttl.then(onSettled, onSettled); // `answered` handles the error, once the responses before it were sent
+    const { observers } = this.#context;
+    observers.emit("renewalAwaited", ttl);
+    ttl.catch(() => {}); // `answered` handles the error, once the responses before it were sent
     const renewal = { id };
     this.#unanswered.add(renewal);
     const answered: Promise<void> = Promise.resolve(this.#lastPendingResponse)
       .then(() => ttl)
       .then((seconds) => {
-        if (seconds > 0) this.#context.holders.onRenewed(id, this.#connection, this.#user);
+        if (seconds > 0) observers.emit("renewedLater", this.#call, id, this.#user);
         if (!this.#unanswered.delete(renewal)) return; // The stream has closed or moved.
         this.#answer(id, revision, seconds);
         if (this.#unstarted.length > 0 && this.#unanswered.size <= RENEWING_MAX / 2)
@@ -344,10 +338,12 @@ class KeepAliveCall implements MovableStream, Renewer {
   }
 
   #answer(id: bigint, revision: number, ttl: number): void {
-    const { recorder } = this.#context;
-    if (ttl > 0) recorder.onStreamRequestSucceeded(this.#call);
-    else recorder.onStreamRequestFailed(this.#call, API_ERRORS.leaseNotFound.text);
-    this.#call.send(encodeLeaseKeepAliveResponseRaw(this.#context.header(revision), id, ttl));
+    const { observers } = this.#context;
+    if (ttl > 0) observers.emit("streamRequestSucceeded", this.#call);
+    else observers.emit("streamRequestFailed", this.#call, API_ERRORS.leaseNotFound.text);
+    this.#call.send(
+      encodeLeaseKeepAliveResponseRaw(this.#context.replica.header(revision), id, ttl),
+    );
   }
 }
 
@@ -367,7 +363,7 @@ async function renewedTtl(
   let begun = first instanceof Promise ? first : null;
   // `runOnLeader` may try several times: with the first callback while this member leads, and otherwise with the second.
   return await runOnLeader(
-    context,
+    context.replica,
     "read",
     async () => {
       const attempt = begun ?? context.leases.renew(id);
@@ -377,14 +373,18 @@ async function renewedTtl(
       if (renewal.kind !== "renewed") throw toError(API_ERRORS.notLeader);
       return renewal.ttl;
     },
-    (leader) => context.peers.renewLease(leader, id, user, isChecked),
+    (leader) => context.replica.peers.renewLease(leader, id, user, isChecked),
   );
 }
 
-export const timeToLive: ClientLeaderRpc<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse> = {
+export const timeToLive: ClientLeaderRpc<
+  LeaseContext,
+  LeaseTimeToLiveRequest,
+  LeaseTimeToLiveResponse
+> = {
   via: Peer.leaseTimeToLive,
   kind: "read",
-  replyBytes({ machine }, { id, keys }) {
+  replyBytes({ replica: { machine } }, { id, keys }) {
     if (!keys) return 0;
     const lease = machine.lessor.find(id);
     const [sample = ""] = lease?.keys() ?? [];
@@ -394,23 +394,27 @@ export const timeToLive: ClientLeaderRpc<LeaseTimeToLiveRequest, LeaseTimeToLive
   finish: finishWithPermissionCheck(keysPermissionError),
 };
 
-export const leases: ClientLeaderRpc<LeaseLeasesRequest, LeaseLeasesResponse> = {
+export const leases: ClientLeaderRpc<LeaseContext, LeaseLeasesRequest, LeaseLeasesResponse> = {
   via: Peer.leaseLeases,
   kind: "read",
-  replyBytes: ({ machine }) => (1 + machine.lessor.size) * LISTED_ITEM_BYTES,
+  replyBytes: ({ replica: { machine } }) => (1 + machine.lessor.size) * LISTED_ITEM_BYTES,
   async run(context) {
-    await linearize(context);
-    const bytes = context.machine.lessor.size * LISTED_ITEM_BYTES;
+    await linearize(context.replica);
+    const bytes = context.replica.machine.lessor.size * LISTED_ITEM_BYTES;
     return await withinBudget(context, bytes, async () =>
-      toLeasesResponse(context, await inTurns(context.machine.lessor.listInSlices())),
+      toLeasesResponse(
+        context.replica,
+        await inTurns(context.replica.machine.lessor.listInSlices()),
+      ),
     );
   },
   finish: finishWithPermissionCheck(leasesPermissionError),
   // Without a leader, the member lists its own leases. etcd answers without a quorum, and `etcdctl lease list` has no time limit.
   withoutLeader(context, principal) {
-    const response = toLeasesResponse(context, context.machine.lessor.list());
+    const response = toLeasesResponse(context.replica, context.replica.machine.lessor.list());
     const error =
-      authRevisionError(context, principal) ?? leasesPermissionError(context, principal, response);
+      authRevisionError(context.replica, principal) ??
+      leasesPermissionError(context, principal, response);
     if (error !== null) throw toError(error);
     return response;
   },
@@ -443,8 +447,8 @@ async function withinBudget<Response>(
   }
 }
 
-function toLeasesResponse(context: LeaseContext, ids: readonly bigint[]): LeaseLeasesResponse {
-  const header = headerOf(context, context.machine.store.revision);
+function toLeasesResponse(replica: Replica, ids: readonly bigint[]): LeaseLeasesResponse {
+  const header = headerOf(replica, replica.machine.store.revision);
   return { header, leases: ids.map((id) => ({ id })) };
 }
 
@@ -470,12 +474,13 @@ function finishWithPermissionCheck<Response extends Pick<LeaseLeasesResponse, "h
     response: Response,
     principal: Principal | null,
   ): Promise<Response> => {
+    const { replica } = context;
     // The permission must be checked against users and leases that are as new as the leader's answer.
-    if (context.machine.auth.enabled && !context.isLeader()) await linearize(context);
-    const error = authRevisionError(context, principal) ?? check(context, principal, response);
+    if (replica.machine.auth.enabled && !replica.isLeader()) await linearize(replica);
+    const error = authRevisionError(replica, principal) ?? check(context, principal, response);
     if (error !== null) throw toError(error);
-    const revision = Math.max(context.machine.store.revision, response.header?.revision ?? 0);
-    return { ...response, header: headerOf(context, revision) };
+    const revision = Math.max(replica.machine.store.revision, response.header?.revision ?? 0);
+    return { ...response, header: headerOf(replica, revision) };
   };
 }
 
@@ -485,7 +490,7 @@ function keysPermissionError(
   principal: Principal | null,
   { keys }: LeaseTimeToLiveResponse,
 ): ApiError | null {
-  const { auth, authorizer } = context.machine;
+  const { auth, authorizer } = context.replica.machine;
   const [first, last] = [keys[0], keys.at(-1)];
   if (principal === null || !auth.enabled || first === undefined || last === undefined) return null;
   const check = (key: Uint8Array, rangeEnd: Uint8Array): ApiError | null =>
@@ -503,26 +508,28 @@ async function timeToLiveAsLeader(
   context: LeaseContext,
   request: LeaseTimeToLiveRequest,
 ): Promise<LeaseTimeToLiveResponse> {
-  await linearize(context);
-  const keyCount = request.keys ? (context.machine.lessor.find(request.id)?.keyCount ?? 0) : 0;
+  await linearize(context.replica);
+  const keyCount = request.keys
+    ? (context.replica.machine.lessor.find(request.id)?.keyCount ?? 0)
+    : 0;
   const bytes = keyCount * LISTED_ITEM_BYTES;
   if (bytes > replyBytesMaxOf(context.memory))
     throw new QuorateError(
       "resourceExhausted",
       `the lease has ${keyCount} keys, which is too many for one reply: ask without keys, or raise --response-budget-bytes`,
     );
-  return await withinBudget(context, bytes, () => describeLease(context, request));
+  return await withinBudget(context, bytes, () => describeLease(context.replica, request));
 }
 
 async function describeLease(
-  context: LeaseContext,
+  replica: Replica,
   request: LeaseTimeToLiveRequest,
 ): Promise<LeaseTimeToLiveResponse> {
-  const { following, lessor, store } = context.machine;
+  const { following, lessor, store } = replica.machine;
   // This member may have lost leadership meanwhile, and only the leader knows the remaining time. In a cluster that follows
   // another one, no member knows it, and each lease has its whole time left.
   if (!lessor.isPrimary && !following.isActive) throw toError(API_ERRORS.notLeader);
-  const header = headerOf(context, store.revision);
+  const header = headerOf(replica, store.revision);
   const time = lessor.timeToLive(request.id, performance.now());
   if (time === undefined) return { header, id: request.id, ttl: -1, grantedTtl: 0, keys: [] };
   const keys = request.keys ? await encodeSorted([...(lessor.find(request.id)?.keys() ?? [])]) : [];
@@ -539,7 +546,7 @@ async function encodeSorted(keys: readonly Key[]): Promise<Uint8Array[]> {
 
 /** Returns an error unless the user may read all keys of all listed leases, as in etcd. */
 function leasesPermissionError(
-  { machine }: LeaseContext,
+  { replica: { machine } }: LeaseContext,
   principal: Principal | null,
   { leases: listed }: LeaseLeasesResponse,
 ): ApiError | null {

@@ -28,6 +28,7 @@ import { linearize, READ_ERRORS } from "../../../replica/consensus/propose.ts";
 import { QUORATE_VERSION } from "../../../base/runtime/version.ts";
 import { FIRST_ID_SEED } from "../../../replica/storage/member-ids.ts";
 import type { LogContext } from "../context.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 
 /** The most data in one message. A larger entry has a message of its own. */
 const MESSAGE_BYTES = 1024 * 1024;
@@ -58,6 +59,7 @@ type Phase = "new" | "idle" | "due" | "blocked" | "loading";
 
 class LogCall implements StreamReceiver, LogStream {
   readonly #context: LogContext;
+  readonly #replica: Replica;
   readonly #call: StreamCall;
   #openRequest: LogOpen | null = null;
   #phase: Phase = "new";
@@ -79,6 +81,7 @@ class LogCall implements StreamReceiver, LogStream {
 
   constructor(context: LogContext, call: StreamCall) {
     this.#context = context;
+    this.#replica = context.replica;
     this.#call = call;
   }
 
@@ -144,7 +147,7 @@ class LogCall implements StreamReceiver, LogStream {
   }
 
   async #begin(open: LogOpen): Promise<void> {
-    const { machine, identity, loop, wal } = this.#context;
+    const { machine, identity, loop, wal } = this.#replica;
     if (this.#openRequest !== null) throw invalid("the stream was opened before");
     if (!READER_NAME.test(open.reader))
       throw invalid("a reader's name has up to 64 letters, digits, '-', '_' and '.'");
@@ -158,7 +161,7 @@ class LogCall implements StreamReceiver, LogStream {
     // This member catches up first in two cases:
     // - The reader asks for the oldest entry (`fromIndex` is 0). A new member has no log before its first snapshot.
     // - The reader has entries that are not applied here. It may come from a member that is ahead of this one.
-    if (open.fromIndex === 0 || open.fromIndex > loop.applied + 1) await linearize(this.#context);
+    if (open.fromIndex === 0 || open.fromIndex > loop.applied + 1) await linearize(this.#replica);
     // A received snapshot counts as applied before the WAL is reset to continue after it. Wait for that reset.
     while (wal.isResetting) await new Promise<void>((resolve) => wal.afterAppends(resolve));
     if (this.#call.ended) return;
@@ -182,7 +185,7 @@ class LogCall implements StreamReceiver, LogStream {
         version,
         appliedIndex: machine.appliedIndex,
         beganEmpty: identity.idSeed === FIRST_ID_SEED,
-        emptyAtUnixMs: this.#context.origin.emptyAtMs,
+        emptyAtUnixMs: this.#replica.origin.emptyAtMs,
       },
     });
     // A reader with `keepOnly` wants no entries from this member (see `#tryRegister`).
@@ -205,7 +208,7 @@ class LogCall implements StreamReceiver, LogStream {
 
   /** Throws if this log does not continue what the reader has. The caller has caught up, so lag cannot explain a difference. */
   #checkHistory({ previousTerm }: LogOpen): void {
-    const { wal, loop } = this.#context;
+    const { wal, loop } = this.#replica;
     const previous = this.#nextIndex - 1;
     if (previous > loop.applied)
       throw otherHistory(`it ends at entry ${loop.applied}, and the reader has entry ${previous}`);
@@ -218,7 +221,7 @@ class LogCall implements StreamReceiver, LogStream {
 
   /** Throws while this cluster follows another one, as a standby does. Readers must then read the log of that cluster. */
   #assertNotFollowing(): void {
-    if (!this.#context.machine.following.isActive) return;
+    if (!this.#replica.machine.following.isActive) return;
     const { code, text } = FOLLOW_ERRORS.logOfStandby;
     throw new QuorateError(code, text);
   }
@@ -228,7 +231,7 @@ class LogCall implements StreamReceiver, LogStream {
    * because they belong to that cluster's log.
    */
   #firstIndex(): number {
-    const { wal, machine } = this.#context;
+    const { wal, machine } = this.#replica;
     return Math.max(wal.firstIndex(), machine.following.record.endedIndex + 1);
   }
 
@@ -240,7 +243,8 @@ class LogCall implements StreamReceiver, LogStream {
   }
 
   #answerPing(number: number): void {
-    const { loop, logReaders } = this.#context;
+    const { logReaders } = this.#context;
+    const { loop } = this.#replica;
     if (this.#pendingPings >= PINGS_MAX)
       throw new QuorateError("resourceExhausted", "too many pings wait for their answer");
     this.#pendingPings++;
@@ -251,7 +255,7 @@ class LogCall implements StreamReceiver, LogStream {
         this.#pendingPings--;
         // Send delayed entries at once, because the reader will now wait for them.
         logReaders.onPing();
-        const { revision } = this.#context.machine.store;
+        const { revision } = this.#replica.machine.store;
         this.#send({ kind: "pong", value: { number, index: loop.applied, revision, unixMs } });
       },
       onReadFailure: (failure) => fail(this.#call, READ_ERRORS[failure]),
@@ -318,7 +322,7 @@ class LogCall implements StreamReceiver, LogStream {
    * not be read until it has been reset to continue after the snapshot.
    */
   #hasUnsentEntries(): boolean {
-    const { wal, loop } = this.#context;
+    const { wal, loop } = this.#replica;
     return this.#nextIndex <= loop.applied && !wal.isResetting;
   }
 
@@ -330,7 +334,7 @@ class LogCall implements StreamReceiver, LogStream {
   /** Reads the entries that are available without waiting for the disk. Returns false if the log no longer has the next entry. */
   #readWithoutWaiting(): boolean {
     if (this.#nextIndex < this.#firstIndex()) return false;
-    const { wal, loop } = this.#context;
+    const { wal, loop } = this.#replica;
     const end = (loop.applied + 1) as Index;
     const entries = wal.entriesNow(this.#nextIndex as Index, end, MESSAGE_BYTES, this.#memory);
     this.#entries = entries ?? [];
@@ -338,7 +342,7 @@ class LogCall implements StreamReceiver, LogStream {
   }
 
   async #loadFromDisk(): Promise<void> {
-    const { wal, loop } = this.#context;
+    const { wal, loop } = this.#replica;
     this.#phase = "loading";
     this.#entries = await wal.load(
       this.#nextIndex as Index,
@@ -385,7 +389,8 @@ class LogCall implements StreamReceiver, LogStream {
   }
 
   #sendGone(): void {
-    const { logReaders, logger } = this.#context;
+    const { logReaders } = this.#context;
+    const { logger } = this.#replica;
     const [reader, firstIndex] = [this.#openRequest?.reader ?? "", this.#firstIndex()];
     // The reader needs a new snapshot, so the entries that are left are of no use to it. An archiver would even resume with the
     // oldest of them, and lose its place again before it reaches that snapshot.

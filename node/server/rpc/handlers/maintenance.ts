@@ -20,11 +20,13 @@ import { NO_MEMBER, type MemberId } from "../../../../src/raft/types.ts";
 import { clusterVersionOf } from "../../../replica/consensus/cluster-version.ts";
 import { ETCD_VERSION } from "../../../base/runtime/version.ts";
 import { fail, failWith } from "../../../replica/consensus/fail.ts";
-import { linearize, proposeCall } from "../../../replica/consensus/propose.ts";
+import { linearize } from "../../../replica/consensus/propose.ts";
 import type { MaintenanceContext } from "../context.ts";
 import { headerOf } from "../headers.ts";
 import { authRevisionError, originForAnyCaller } from "../access/principal.ts";
 import type { Unary } from "../row.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
+import { proposeCall } from "../write/write.ts";
 
 /** etcd's `dbSizeQuota` if there is no quota. */
 const NO_QUOTA = -1;
@@ -36,8 +38,9 @@ const ALARM_NAMES: Readonly<Record<number, string>> = {
 
 /** Answers Status with the state of this member. A learner serves this call too. */
 export function status(context: MaintenanceContext, call: UnaryCall): void {
-  const { machine } = context;
-  const raft = context.raftStatus();
+  const { replica } = context;
+  const { machine } = replica;
+  const raft = replica.raftStatus();
   // The errors list each alarm in the form in which etcd prints it, which ends with a space.
   const errors = machine.alarms
     .list()
@@ -46,19 +49,19 @@ export function status(context: MaintenanceContext, call: UnaryCall): void {
   if (raft.leader === NO_MEMBER) errors.unshift(API_ERRORS.noLeader.text);
   call.reply(
     encodeStatusResponse({
-      header: headerOf(context, machine.store.revision),
+      header: headerOf(replica, machine.store.revision),
       version: ETCD_VERSION,
-      dbSize: context.dbSize(),
+      dbSize: replica.space.bytes,
       leader: raft.leader,
       raftIndex: raft.commit,
       raftTerm: raft.term,
       raftAppliedIndex: raft.applied,
       errors,
       dbSizeInUse: machine.buffer.liveBytes,
-      isLearner: context.isLearner(),
+      isLearner: replica.isLearner(),
       storageVersion: clusterVersionOf(machine),
-      dbSizeQuota: Number.isFinite(context.config.quotaBytes)
-        ? context.config.quotaBytes
+      dbSizeQuota: Number.isFinite(replica.config.quotaBytes)
+        ? replica.config.quotaBytes
         : NO_QUOTA,
       downgradeInfo: machine.versions.downgrade,
     }),
@@ -66,7 +69,7 @@ export function status(context: MaintenanceContext, call: UnaryCall): void {
 }
 
 /** Lists, raises, or clears alarms. All three go through the log. */
-export const alarm: Unary = (context, call, message, principal) => {
+export const alarm: Unary<MaintenanceContext> = (context, call, message, principal) => {
   const { action, alarm: type } = decodeAlarmRequest(message);
   // The store keeps the type in one byte. A larger type would overwrite another alarm in the store, but not in memory.
   if (action === AlarmAction.activate && (type & 0xff) !== type) {
@@ -75,29 +78,30 @@ export const alarm: Unary = (context, call, message, principal) => {
   }
   // Listing alarms needs no permission, so it must also work with a certificate whose name is not a user. A log entry under such
   // a name would be rejected, so the member then proposes the listing as its own request.
-  const origin = action === AlarmAction.get ? originForAnyCaller(context, principal) : principal;
-  proposeCall(context, call, CommandField.alarm, message, answerAlarm, origin);
+  const origin =
+    action === AlarmAction.get ? originForAnyCaller(context.replica, principal) : principal;
+  proposeCall(context.replica, call, CommandField.alarm, message, answerAlarm, origin);
 };
 
-function answerAlarm(context: MaintenanceContext, call: UnaryCall, reply: Reply): void {
+function answerAlarm(replica: Replica, call: UnaryCall, reply: Reply): void {
   if (reply.kind !== "alarm") return;
   call.reply(
-    encodeAlarmResponse({ header: headerOf(context, reply.revision), alarms: reply.alarms }),
+    encodeAlarmResponse({ header: headerOf(replica, reply.revision), alarms: reply.alarms }),
   );
 }
 
-export const hashKv: Unary = (context, call, message, principal) => {
+export const hashKv: Unary<MaintenanceContext> = (context, call, message, principal) => {
   // Hashing takes a while, so the call fails if users or roles have changed by the time that the hash is ready.
   const answerWithHash = (request: Uint8Array): void =>
-    hashKvChecked(context, call, request, () => authRevisionError(context, principal));
-  if (decodeHashKVRequest(message).revision <= context.machine.store.revision) {
+    hashKvChecked(context, call, request, () => authRevisionError(context.replica, principal));
+  if (decodeHashKVRequest(message).revision <= context.replica.machine.store.revision) {
     answerWithHash(message);
     return;
   }
   // This member does not have the revision yet, but another may already have acknowledged it, so catch up first. If that fails,
   // as it does without a quorum, answer from the data that is here.
   const messageCopy = copyBytes(message);
-  linearize(context)
+  linearize(context.replica)
     .catch(() => {})
     .then(() => answerWithHash(messageCopy))
     .catch((error: unknown) => failWith(call, error));
@@ -111,15 +115,16 @@ export function hashKvChecked(
   checkBeforeReply: () => ApiError | null,
   encode: typeof encodeHashKVResponse = encodeHashKVResponse,
 ): void {
+  const { replica } = context;
   const { revision } = decodeHashKVRequest(message);
   const abort = new AbortController();
   call.context = abort; // for `cancelHash`
   const began = performance.now();
   // Read now, because a snapshot may replace the store before its hash is ready.
-  const { isWitness: witness, copyId } = context.origin;
-  context.machine.store.hash(revision, abort.signal).then(
+  const { isWitness: witness, copyId } = replica.origin;
+  replica.machine.store.hash(revision, abort.signal).then(
     (outcome) => {
-      context.stats.revisionHashes.observe((performance.now() - began) / 1000);
+      replica.stats.revisionHashes.observe((performance.now() - began) / 1000);
       if (outcome.kind !== "hash") {
         const isCompacted = outcome.kind === "compacted";
         fail(call, isCompacted ? API_ERRORS.compacted : API_ERRORS.futureRevision);
@@ -131,7 +136,7 @@ export function hashKvChecked(
         return;
       }
       const { hash, compactRevision, revision: hashRevision } = outcome.hash;
-      const header = headerOf(context, outcome.current);
+      const header = headerOf(replica, outcome.current);
       call.reply(
         encode({
           header,
@@ -154,10 +159,11 @@ export function cancelHash(call: ServerCall): void {
 
 /** Reclaims unused space in this member's files while it serves requests. This is not a compaction of revisions. */
 export function defragment(context: MaintenanceContext, call: UnaryCall): void {
-  const before = context.dbSize();
-  context.space.defragment().then(
+  const { replica } = context;
+  const before = replica.space.bytes;
+  replica.space.defragment().then(
     () => {
-      context.logger.info({ before, after: context.dbSize() }, "compacted the store's files");
+      replica.logger.info({ before, after: replica.space.bytes }, "compacted the store's files");
       call.reply(encodeDefragmentResponse({ header: null }));
     },
     (error: unknown) => failWith(call, error),
@@ -184,14 +190,15 @@ async function transferLeadership(
   context: MaintenanceContext,
   target: MemberId,
 ): Promise<ApiError | null> {
-  if (!context.isLeader()) return API_ERRORS.notLeader;
+  const { replica } = context;
+  if (!replica.isLeader()) return API_ERRORS.notLeader;
   // The target may have been added or promoted by a change that is not applied here yet.
-  if (!isVoter(context, target)) await linearize(context);
-  if (!isVoter(context, target) || context.states.of(target) === "outvoted")
+  if (!isVoter(replica, target)) await linearize(replica);
+  if (!isVoter(replica, target) || context.states.of(target) === "outvoted")
     return API_ERRORS.badLeaderTransferee;
-  return (await context.transferLeadership(target)) ? null : API_ERRORS.timeoutLeaderTransfer;
+  return (await replica.transferLeadership(target)) ? null : API_ERRORS.timeoutLeaderTransfer;
 }
 
-function isVoter(context: MaintenanceContext, id: MemberId): boolean {
-  return context.machine.members.get(id)?.isLearner === false;
+function isVoter(replica: Replica, id: MemberId): boolean {
+  return replica.machine.members.get(id)?.isLearner === false;
 }

@@ -13,6 +13,7 @@ import {
 } from "../../../replica/consensus/strict-reconfig.ts";
 import { linearize, proposeInternal } from "../../../replica/consensus/propose.ts";
 import type { ClusterContext } from "../context.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 
 /** The error of a proposal while another membership change is pending, which means proposed but not applied yet. */
 const PENDING_TEXT = API_ERRORS.tooManyRequests.text;
@@ -26,7 +27,7 @@ export function strictReconfigError(
   change: Reconfiguration,
   id: MemberId,
 ): ApiError | null {
-  return context.config.strictReconfigCheck
+  return context.replica.config.strictReconfigCheck
     ? reconfigurationError(change, id, observeMembership(context))
     : null;
 }
@@ -40,8 +41,8 @@ export async function validateUpToDate(
   context: ClusterContext,
   validate: () => ApiError | null,
 ): Promise<void> {
-  if (context.leader() !== NO_MEMBER && isQuorumConnected(observeMembership(context)))
-    await linearize(context);
+  if (context.replica.leader() !== NO_MEMBER && isQuorumConnected(observeMembership(context)))
+    await linearize(context.replica);
   const error = validate();
   if (error !== null) throw toError(error);
 }
@@ -52,13 +53,14 @@ export async function changeMembers(
   change: MembershipChange,
   validate: () => ApiError | null,
 ): Promise<void> {
+  const { replica } = context;
   const body = Buffer.from(encodeMembershipChange(change));
   for (let attempt = 0; ; attempt++) {
     await validateUpToDate(context, validate);
-    if (!context.isLeader()) await awaitLeaderApplied(context);
+    if (!replica.isLeader()) await awaitLeaderApplied(replica);
     try {
       const reply = await proposeInternal(
-        context,
+        replica,
         CommandField.membership,
         body,
         EntryKind.membership,
@@ -79,23 +81,24 @@ export async function changeMembers(
  * one change, and forward the next, before the leader has applied the first. The leader would then drop the second change.
  * Errors are ignored, because the proposal will run into them, too.
  */
-async function awaitLeaderApplied(context: ClusterContext): Promise<void> {
-  const index = context.machine.appliedIndex;
+async function awaitLeaderApplied(replica: Replica): Promise<void> {
+  const index = replica.machine.appliedIndex;
   for (let attempt = 0; attempt < PENDING_ATTEMPTS; attempt++) {
-    const leaderStatus = await context.peers.describe(context.leader()).catch(() => null);
+    const leaderStatus = await replica.peers.describe(replica.leader()).catch(() => null);
     if (leaderStatus === null || leaderStatus.raftAppliedIndex >= index) return;
     await new Promise((resolve) => setTimeout(resolve, PENDING_RETRY_MS));
   }
 }
 
 function observeMembership(context: ClusterContext): ObservedMembership {
+  const { replica } = context;
   const nowMs = performance.now();
   return {
-    self: context.identity.memberId,
-    members: context.machine.members.list(),
+    self: replica.identity.memberId,
+    members: replica.machine.members.list(),
     stateOf: (id) => context.states.of(id),
     connectedMs: (peer) => {
-      const sinceMs = context.links.activeSinceMs(peer);
+      const sinceMs = replica.links.activeSinceMs(peer);
       return sinceMs === null ? null : nowMs - sinceMs;
     },
   };

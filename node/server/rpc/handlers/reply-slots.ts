@@ -22,7 +22,7 @@ interface Task {
   readonly replyBytes: () => number;
 }
 
-const slotsByMember = new WeakMap<CallContext, Map<string, MemoryAccount>>();
+const slotsByMember = new WeakMap<CallContext["memory"], Map<string, MemoryAccount>>();
 
 /**
  * Runs `answer`, which must answer the call or throw, once the call has a slot. `replyBytes` estimates the memory of the reply,
@@ -37,7 +37,7 @@ export function answerInSlot(
   const bytes = replyBytes();
   const length = bytes > SLOT_BYTES ? "long" : "short";
   const kind = bytes === 0 ? call.path : `${call.path} ${length}`;
-  const byKind = slotsByMember.getOrInsertComputed(context, () => new Map());
+  const byKind = slotsByMember.getOrInsertComputed(context.memory, () => new Map());
   const slots = byKind.getOrInsertComputed(kind, () => new MemoryAccount(BYTES_MAX));
   admit(slots, { call, answer, replyBytes });
 }

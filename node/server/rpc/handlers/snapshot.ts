@@ -31,10 +31,10 @@ import { snapshotVersionOf } from "../../../replica/consensus/cluster-version.ts
 import { systemScheduler } from "../../../base/runtime/scheduler.ts";
 import { openSha256 } from "../../../../src/process/sha256.ts";
 import { failWith } from "../../../replica/consensus/fail.ts";
-import type { Replica } from "../../../replica/consensus/replica.ts";
-import type { CallContext } from "../context.ts";
+import type { CallContext, MaintenanceContext } from "../context.ts";
 import { headerOf } from "../headers.ts";
-import { type AgeContext, ageWarning } from "./data-age.ts";
+import { ageWarning } from "./data-age.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 
 /**
  * The data in one message. With the other fields it fits into 32 KiB; for each larger message, grpc-go clears a buffer of 1 MiB.
@@ -54,9 +54,6 @@ const UNHASHED: ReadonlySet<string> = new Set([
   MetaKey.storageVersion,
 ]);
 
-export type SnapshotContext = Pick<Replica, "identity" | "machine" | "logger" | "stats"> &
-  AgeContext;
-
 /** Serves Maintenance.Snapshot for one listener, and limits how many snapshots it sends at a time. */
 export class SnapshotStreams {
   readonly stallMs: number;
@@ -66,7 +63,7 @@ export class SnapshotStreams {
     this.stallMs = stallMs;
   }
 
-  readonly open = (context: SnapshotContext, call: StreamCall): StreamReceiver =>
+  readonly open = (context: MaintenanceContext, call: StreamCall): StreamReceiver =>
     new SnapshotCall(context, call, this);
 
   /** Counts one more snapshot, or returns false if too many are in progress. */
@@ -82,7 +79,8 @@ export class SnapshotStreams {
 }
 
 class SnapshotCall implements StreamReceiver {
-  readonly #context: SnapshotContext;
+  readonly #context: MaintenanceContext;
+  readonly #replica: Replica;
   readonly #call: StreamCall;
   readonly #streams: SnapshotStreams;
   #begun = false;
@@ -97,8 +95,9 @@ class SnapshotCall implements StreamReceiver {
   /** Likewise, only the first message has it. */
   #warning = "";
 
-  constructor(context: SnapshotContext, call: StreamCall, streams: SnapshotStreams) {
+  constructor(context: MaintenanceContext, call: StreamCall, streams: SnapshotStreams) {
     this.#context = context;
+    this.#replica = context.replica;
     this.#call = call;
     this.#streams = streams;
   }
@@ -120,14 +119,14 @@ class SnapshotCall implements StreamReceiver {
 
   /** Resolves once the view is closed. Never rejects. */
   async #run(): Promise<void> {
-    const { logger, stats } = this.#context;
+    const { logger, stats } = this.#replica;
     const began = performance.now();
-    const warnings = [corruptionWarning(this.#context), ageWarning(this.#context)];
+    const warnings = [corruptionWarning(this.#replica), ageWarning(this.#context)];
     this.#warning = warnings.filter((text) => text !== "").join("; ");
     if (this.#warning !== "")
       logger.warn({ reason: this.#warning }, "sending a snapshot that may be outdated or wrong");
     try {
-      const { bytes, digest } = await withView(this.#context, (sealed) => this.#send(sealed));
+      const { bytes, digest } = await withView(this.#replica, (sealed) => this.#send(sealed));
       if (this.#call.ended) throw new QuorateError("cancelled", "the client went away");
       // As in etcd, the file's SHA-256 follows the file.
       this.#sendBlob(digest);
@@ -155,7 +154,7 @@ class SnapshotCall implements StreamReceiver {
     const database = await EtcdDatabase.open(await EtcdExport.open(sealed, this.#storageVersion));
     this.#remainingBytes = database.fileBytes;
     using sha256 = openSha256(database.fileBytes);
-    let activity = activityCounter(this.#context);
+    let activity = activityCounter(this.#replica);
     let pieceBeganMs = performance.now();
     for await (const piece of database.pieces()) {
       this.#sendPiece(piece);
@@ -163,7 +162,7 @@ class SnapshotCall implements StreamReceiver {
       // If the member has served reads or writes since the last piece, sleep for as long as this piece took. That leaves other
       // clients half of the event loop's time. An idle member only yields to the event loop.
       const activityBefore = activity;
-      activity = activityCounter(this.#context);
+      activity = activityCounter(this.#replica);
       const hasOtherRequests = activity !== activityBefore;
       const pause = hasOtherRequests
         ? systemScheduler.sleep(performance.now() - pieceBeganMs)
@@ -224,7 +223,7 @@ class SnapshotCall implements StreamReceiver {
 }
 
 /** Returns an empty text unless the alarm CORRUPT is raised. The snapshot is sent anyway, since it may be the last copy. */
-function corruptionWarning({ machine: { alarms }, identity }: SnapshotContext): string {
+function corruptionWarning({ machine: { alarms }, identity }: Replica): string {
   if (alarms.isCorrupt(identity.memberId))
     return "the alarm CORRUPT names this member, so the snapshot may have wrong data: save one from another member";
   if (alarms.list(AlarmType.corrupt).every(isFreeze)) return "";
@@ -232,15 +231,12 @@ function corruptionWarning({ machine: { alarms }, identity }: SnapshotContext): 
 }
 
 /** Returns a number that changes with every read and write. */
-function activityCounter({ machine }: SnapshotContext): number {
+function activityCounter({ machine }: Replica): number {
   return machine.store.counts.ranges + machine.buffer.appliedIndex;
 }
 
-async function withView<T>(
-  context: Pick<SnapshotContext, "machine">,
-  use: (sealed: SealedView) => Promise<T>,
-): Promise<T> {
-  const sealed = await context.machine.buffer.sealedView();
+async function withView<T>(replica: Replica, use: (sealed: SealedView) => Promise<T>): Promise<T> {
+  const sealed = await replica.machine.buffer.sealedView();
   try {
     return await use(sealed);
   } finally {
@@ -250,12 +246,13 @@ async function withView<T>(
 
 /** CRC-32C of the whole store as an etcd database. It contains the members' names, so other clusters have another hash. */
 export function hash(context: CallContext, call: UnaryCall): void {
-  const { revision } = context.machine.store;
+  const { replica } = context;
+  const { revision } = replica.machine.store;
   const began = performance.now();
-  withView(context, (sealed) => hashAll(sealed, call)).then(
+  withView(replica, (sealed) => hashAll(sealed, call)).then(
     (crc) => {
-      context.stats.hashes.observe((performance.now() - began) / 1000);
-      call.reply(encodeHashResponse({ header: headerOf(context, revision), hash: crc }));
+      replica.stats.hashes.observe((performance.now() - began) / 1000);
+      call.reply(encodeHashResponse({ header: headerOf(replica, revision), hash: crc }));
     },
     (error: unknown) => failWith(call, error),
   );

@@ -9,7 +9,7 @@ import type { StreamCall } from "../../../../src/grpc/service.ts";
 import { type Chunk, fieldBytes, writeField } from "../../../../src/mvcc/watch/packed-events.ts";
 import { revisionOfEvent } from "../../../../src/mvcc/watch/watch-event.ts";
 import type { WatchId, WatchResponseContent } from "../../../../src/mvcc/watch/watcher.ts";
-import type { CallContext } from "../context.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 
 /** A fragment may exceed the maximum request size by this, as in etcd. */
 const FRAGMENT_OVERHEAD_BYTES = 512 * 1024;
@@ -29,7 +29,7 @@ const POOLED_BYTES_MIN = 128 * 1024;
 type Events = readonly Uint8Array[];
 
 export function sendEvents(
-  context: CallContext,
+  replica: Replica,
   call: StreamCall,
   { watchId, revision, events, fragment: wantsFragments, isLive }: WatchResponseContent,
 ): void {
@@ -46,14 +46,14 @@ export function sendEvents(
       const isLast = part === parts.at(-1);
       const headerRevision = isLast ? revision : revisionOfEvent(part.at(-1) as Uint8Array);
       call.send(
-        encodeWatchEventsRaw(context.header(headerRevision), watchId, part, /* fragment */ false),
+        encodeWatchEventsRaw(replica.header(headerRevision), watchId, part, /* fragment */ false),
       );
     }
     return;
   }
-  const header = context.header(revision);
+  const header = replica.header(revision);
   if (!wantsFragments) return sendResponse(call, header, watchId, events, /* fragment */ false);
-  const fragments = toFragments(context, events, ({ length }) => length);
+  const fragments = toFragments(replica, events, ({ length }) => length);
   for (const part of fragments)
     sendResponse(call, header, watchId, part, /* fragment */ part !== fragments.at(-1));
 }
@@ -66,21 +66,21 @@ export interface PackedMessage {
 
 /** Like `sendEvents`, but only returns the messages for the chunks of `PackedEvents`. */
 export function packedMessagesOf(
-  context: CallContext,
+  replica: Replica,
   { watchId, revision, fragment: wantsFragments }: WatchResponseContent,
   all: readonly Chunk[],
 ): PackedMessage[] {
-  const fragments = wantsFragments ? toFragments(context, all, ({ bytes }) => bytes) : [all];
+  const fragments = wantsFragments ? toFragments(replica, all, ({ bytes }) => bytes) : [all];
   return fragments.map((chunks) => {
     const isFragment = chunks !== fragments.at(-1);
-    const head = encodeWatchEventsRaw(context.header(revision), watchId, [], isFragment);
+    const head = encodeWatchEventsRaw(replica.header(revision), watchId, [], isFragment);
     return { head: Buffer.from(head), chunks };
   });
 }
 
 /** Divides events, or chunks of them, into fragments. One that is larger than a fragment gets a fragment of its own. */
 function toFragments<Piece>(
-  { config }: CallContext,
+  { config }: Replica,
   pieces: readonly Piece[],
   sizeOf: (piece: Piece) => number,
 ): (readonly Piece[])[] {

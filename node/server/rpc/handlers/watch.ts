@@ -57,6 +57,7 @@ import { type AccessChange, isFromProxy, PossibleWatchers } from "./watch-proxy.
 import { type PackedMessage, packedMessagesOf, sendEvents } from "./watch-responses.ts";
 import type { RecheckedStream } from "../../auth/open-streams.ts";
 import type { WatchContext } from "../context.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 
 /** Watch id of a response that rejects a create request. */
 const NO_WATCHER = -1n;
@@ -122,6 +123,7 @@ export function clientOfWatcher({ stream: { sink } }: Watcher): WatchClient {
  */
 class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   readonly #context: WatchContext;
+  readonly #replica: Replica;
   readonly #call: StreamCall;
   /** The same call if a peer has forwarded it. */
   readonly #forwarded: ForwardedCall | null;
@@ -149,6 +151,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
 
   constructor(context: WatchContext, call: StreamCall) {
     this.#context = context;
+    this.#replica = context.replica;
     this.#call = call;
     this.#forwarded = call instanceof ForwardedCall ? call : null;
     this.#stream = context.watch.open(this);
@@ -235,7 +238,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     const later = new WaitingMessages(this.#call, this.#context.memory.requests);
     const waiting = { denied: copyBytes(message), later };
     this.#waiting = waiting;
-    linearize(this.#context).then(
+    linearize(this.#replica).then(
       () => {
         if (this.#stream.closed || this.#call.ended) return;
         this.#waiting = null;
@@ -281,7 +284,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
 
   #authorization(): Pick<StreamPosition, "appliedIndex" | "login"> {
     return {
-      appliedIndex: Math.max(this.#permittedIndex, this.#context.machine.appliedIndex),
+      appliedIndex: Math.max(this.#permittedIndex, this.#replica.machine.appliedIndex),
       login: this.#principal && toLogin(this.#principal),
     };
   }
@@ -291,7 +294,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
    */
   adopt({ appliedIndex, login, watchers, nextWatchId }: StreamPosition): void {
     this.#permittedIndex = appliedIndex;
-    this.#principal = login && fromLogin(this.#context, login);
+    this.#principal = login && fromLogin(this.#replica, login);
     for (const watcher of watchers) this.#noteProxy(watcher);
     this.#context.watch.adopt(this.#stream, watchers.map(toWatchRequest), nextWatchId);
     this.recheck();
@@ -309,7 +312,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
    */
   prepareToResume(): boolean {
     if (this.isSendingPacked) return false;
-    const { machine, watch } = this.#context;
+    const { watch } = this.#context;
+    const { machine } = this.#replica;
     const acceptsRedirect = redirectConsentOf(this.#call) !== null;
     const needsValidToken = machine.auth.enabled && !acceptsRedirect;
     if (needsValidToken && identify(this.#context, this.#call).kind === "denied") return false;
@@ -324,7 +328,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
    * stream ends. Otherwise the watchers of keys that the user may no longer read are canceled.
    */
   recheck(): void {
-    const { freshness, machine } = this.#context;
+    const { freshness } = this.#context;
+    const { machine } = this.#replica;
     const { watchError } = freshness;
     if (watchError !== null) {
       this.#end(watchError);
@@ -334,7 +339,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     if (!machine.auth.enabled || machine.appliedIndex < this.#permittedIndex) return;
     // The principal is still null if the watchers were created before authentication was enabled.
     this.#principal ??= identityOf(this.#context, this.#call);
-    const identityError = lostIdentityError(this.#context, this.#principal);
+    const identityError = lostIdentityError(this.#replica, this.#principal);
     // Without a valid identity there are no grants, so all watchers are canceled.
     const grants =
       identityError !== null || this.#principal === null
@@ -367,23 +372,26 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
 
   #noteProxy(request: WatchCreateRequest): void {
     if (isFromProxy(this.#call, request))
-      this.#behindProxy ??= new PossibleWatchers(this.#context.machine.auth);
+      this.#behindProxy ??= new PossibleWatchers(this.#replica.machine.auth);
   }
 
   /** A watcher that wants no events misses none. etcd's grpc-proxy keeps asking for one, also if it has no user. */
   #recordDenial(startRevision: number, { text }: ApiError): void {
     if (!isNeverReached(startRevision))
-      this.#context.recorder.onStreamRequestFailed(this.#call, text);
+      this.#context.observers.emit("streamRequestFailed", this.#call, text);
   }
 
   #permissionError(principal: Principal, range: KeyRange): ApiError | null {
-    return this.#context.machine.authorizer.checkKeys(principal, { kind: "watch", value: range });
+    return this.#replica.machine.authorizer.checkKeys(principal, {
+      kind: "watch",
+      value: range,
+    });
   }
 
   /** Identifies the caller and keeps it as the stream's user. Returns why it may not create the watcher, or null if it may. */
   #authorizeCreate(request: WatchCreateRequest): ApiError | null {
     // A negative revision needs no permission check, because creating that watcher fails with "compacted" anyway.
-    if (!this.#context.machine.auth.enabled || request.startRevision < 0) return null;
+    if (!this.#replica.machine.auth.enabled || request.startRevision < 0) return null;
     const found = identify(this.#context, this.#call);
     if (found.kind === "denied") return found.error;
     this.#principal = found.principal;
@@ -392,7 +400,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   deliver(delivery: Delivery): void {
-    const { stats } = this.#context;
+    const { stats } = this.#replica;
     const { watches } = stats;
     const { kind } = delivery;
     // Metrics record how long it takes to send a response. Of the responses with events, only a sample is timed.
@@ -408,13 +416,13 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
 
   #sendEvents(delivery: Delivery): void {
     const { packed: events } = delivery;
-    if (events === undefined) return sendEvents(this.#context, this.#call, delivery);
+    if (events === undefined) return sendEvents(this.#replica, this.#call, delivery);
     this.#outbox ??= new WatchOutbox(this.#call, this.#context.memory, () => {
       this.#outbox = null;
       this.#onResume();
     });
     const messages = (): PackedMessage[] =>
-      packedMessagesOf(this.#context, delivery, events.chunks);
+      packedMessagesOf(this.#replica, delivery, events.chunks);
     this.#outbox.add({ events, messages });
   }
 
@@ -430,7 +438,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
         this.#sendCanceled(delivery.revision, BigInt(delivery.watchId), this.#cancelReason);
         break;
       case "compacted":
-        this.#context.recorder.onStreamRequestFailed(this.#call, API_ERRORS.compacted.text);
+        this.#context.observers.emit("streamRequestFailed", this.#call, API_ERRORS.compacted.text);
         // As in etcd, this header has no revision.
         this.#respond(0, {
           watchId: BigInt(delivery.watchId),
@@ -467,7 +475,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
    * serve watches.
    */
   #createOrReject(request: WatchCreateRequest, authError: ApiError | null): void {
-    const streamError = corruptError(this.#context) ?? this.#context.freshness.watchError;
+    const streamError = corruptError(this.#replica) ?? this.#context.freshness.watchError;
     if (streamError !== null) {
       this.#end(streamError);
       if (!this.#call.ended) this.#rejectCreate(statusText(streamError));
@@ -489,16 +497,16 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
       // A watcher of a compacted revision is created too, and then canceled.
       const { startRevision } = request;
       if (isFarAhead(this.#context, request)) void endForeignWatchers(this.#context, this.#stream);
-      else if (startRevision === 0 || startRevision >= this.#context.machine.store.compactRevision)
-        this.#context.recorder.onStreamRequestSucceeded(this.#call);
+      else if (startRevision === 0 || startRevision >= this.#replica.machine.store.compactRevision)
+        this.#context.observers.emit("streamRequestSucceeded", this.#call);
       return;
     }
-    this.#context.recorder.onStreamRequestFailed(this.#call, WATCH_REASONS[outcome.kind]);
+    this.#context.observers.emit("streamRequestFailed", this.#call, WATCH_REASONS[outcome.kind]);
     this.#rejectCreate(WATCH_REASONS[outcome.kind]);
   }
 
   #rejectCreate(cancelReason: string): void {
-    const { revision } = this.#context.machine.store;
+    const { revision } = this.#replica.machine.store;
     if (this.#behindProxy === null) {
       this.#respond(revision, { watchId: NO_WATCHER, created: true, canceled: true, cancelReason });
       return;
@@ -518,7 +526,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   #respond(revision: number, fields: Partial<WatchResponse>): void {
-    const header = headerOf(this.#context, revision);
+    const header = headerOf(this.#replica, revision);
     const message = encodeWatchResponse(watchResponse({ ...fields, header }));
     if (this.#outbox === null) this.#call.send(message);
     else this.#outbox.later.add(message);

@@ -40,7 +40,7 @@ import { failWith } from "../../../replica/consensus/fail.ts";
 import { IGNORE_ALL } from "../access/authorize.ts";
 import { apiMembers, memberPromote } from "../handlers/cluster.ts";
 import * as follow from "../handlers/follow.ts";
-import { type HostContext, HostedCall } from "../forward/host.ts";
+import { HostedCall } from "../forward/host.ts";
 import { catchUp } from "../range/fresh-reads.ts";
 import * as lease from "../handlers/lease.ts";
 import type { LeaderRpc } from "../row.ts";
@@ -62,7 +62,8 @@ import {
   isStranger,
 } from "./refuse-peer.ts";
 import type { SnapshotInbox } from "../../../replica/peer/snapshot-inbox.ts";
-import type { RpcContext } from "../context.ts";
+import type { Contexts, PeerContext, LeaseContext } from "../context.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 
 /** Holds received messages. Their entries are released in the order in which they arrived, so whole slabs become free. */
 const slabs = new SlabAllocator(32 * 1024);
@@ -77,33 +78,37 @@ const SERVED_ALONE: ReadonlySet<string> = new Set(
 
 /** Returns the handler of each method by its path. `clients` is the router for clients, which also serves forwarded calls. */
 export function buildPeerRouter(
-  context: HostContext,
+  contexts: Contexts,
   snapshots: SnapshotInbox,
-  integrity: Integrity,
   clients: Router,
 ): Router {
+  const context = contexts.peer;
+  const { replica, integrity } = context;
   const rebuildLoad: RebuildLoad = { streams: 0 };
   const logLimit = new LogLimit();
-  const leaderOnly = <Request, Response>({ run }: LeaderRpc<Request, Response>) =>
+  const leaderOnly = <Context, Request, Response>(
+    service: Context,
+    { run }: LeaderRpc<Context, Request, Response>,
+  ) =>
     unary<Request, Response>((request) => {
       // An outvoted leader must not answer from its store, and is about to transfer leadership.
-      if (!context.isLeader() || context.fence.isRaised) throw toError(API_ERRORS.notLeader);
-      return run(context, request);
+      if (!replica.isLeader() || context.fence.isRaised) throw toError(API_ERRORS.notLeader);
+      return run(service, request);
     });
   const builders: { [Name in keyof typeof Peer]: HandlerBuilder<(typeof Peer)[Name]> } = {
     stream: stream((call) => new PeerStream(context, call, logLimit)),
     snapshot: stream((call) => snapshots.open(call)),
     rebuild: stream((call) => new RebuildStream(context, call, rebuildLoad)),
-    leaseRenew: unary((request) => renewLeases(context, request)),
-    leaseTimeToLive: leaderOnly(lease.timeToLive),
-    leaseLeases: leaderOnly(lease.leases),
-    memberPromote: leaderOnly(memberPromote),
+    leaseRenew: unary((request) => renewLeases(contexts.lease, request)),
+    leaseTimeToLive: leaderOnly(contexts.lease, lease.timeToLive),
+    leaseLeases: leaderOnly(contexts.lease, lease.leases),
+    memberPromote: leaderOnly(contexts.cluster, memberPromote),
     moveLeader: () => null, // clients have to call the leader itself
-    followStatus: leaderOnly(follow.status),
-    followSwitch: leaderOnly(follow.switchOver),
-    followPromote: leaderOnly(follow.promote),
-    followBegin: leaderOnly(follow.begin),
-    followCatchUp: leaderOnly(catchUp),
+    followStatus: leaderOnly(contexts.follow, follow.status),
+    followSwitch: leaderOnly(contexts.follow, follow.switchOver),
+    followPromote: leaderOnly(contexts.follow, follow.promote),
+    followBegin: leaderOnly(contexts.follow, follow.begin),
+    followCatchUp: leaderOnly(contexts.follow, catchUp),
     hashKv: ({ encodeResponse }) => ({
       kind: "unary",
       handle: (call, message) => {
@@ -111,7 +116,7 @@ export function buildPeerRouter(
         const encode = encoderFor(message, encodeResponse);
         integrity.onHashRequest();
         // A peer has no permission that could change while the hash is computed, so there is nothing to check afterward.
-        if (error === null) hashKvChecked(context, call, message, () => null, encode);
+        if (error === null) hashKvChecked(contexts.maintenance, call, message, () => null, encode);
         else failWith(call, error);
       },
       onCancel: cancelHash,
@@ -130,16 +135,16 @@ export function buildPeerRouter(
   for (const [name, spec] of Object.entries(Peer)) {
     const method = builders[name as keyof typeof Peer](spec as never);
     if (method === null) continue;
-    const guarded = SERVED_ALONE.has(spec.path) ? method : unlessAlone(context, method);
-    router.set(spec.path, checkedMethod(guarded, context.logger));
+    const guarded = SERVED_ALONE.has(spec.path) ? method : unlessAlone(replica, method);
+    router.set(spec.path, checkedMethod(guarded, replica.logger));
   }
   return router;
 }
 
 /** Returns a method that rejects every call while this member has no peers. */
-function unlessAlone(context: RpcContext, method: Method): Method {
+function unlessAlone(replica: Replica, method: Method): Method {
   const admits = (call: ServerCall): boolean => {
-    if (!isAlone(context)) return true;
+    if (!isAlone(replica)) return true;
     call.end(Status.unavailable, ALONE_REFUSAL);
     return false;
   };
@@ -193,15 +198,17 @@ function encoderFor<Response>(
 
 /** Receives a peer's Raft messages, after a handshake. */
 class PeerStream implements StreamReceiver {
-  readonly #context: RpcContext;
+  readonly #context: PeerContext;
+  readonly #replica: Replica;
   readonly #call: StreamCall;
   /** Shared by all streams, because a rejected peer opens a new one several times a second. */
   readonly #logLimit: LogLimit;
   /** The peer's last accepted handshake; null before the first, and after the stream has closed. */
   #peerHandshake: Handshake | null = null;
 
-  constructor(context: RpcContext, call: StreamCall, logLimit: LogLimit) {
+  constructor(context: PeerContext, call: StreamCall, logLimit: LogLimit) {
     this.#context = context;
+    this.#replica = context.replica;
     this.#call = call;
     this.#logLimit = logLimit;
   }
@@ -218,18 +225,19 @@ class PeerStream implements StreamReceiver {
         return;
       }
       // The stream may be from before this member was alone.
-      if (isStranger(this.#context, this.#peerHandshake)) return;
+      if (isStranger(this.#replica, this.#peerHandshake)) return;
       // Drop the batch unless `diskIdentity`, which checks the members' histories, lets this peer's messages through to Raft.
       if (!this.#context.diskIdentity.hears(this.#peerHandshake, this)) return;
       const from = this.#peerHandshake.from as MemberId;
-      const { memberId } = this.#context.identity;
+      const { memberId } = this.#replica.identity;
       for (const wire of batch.messages) {
         const received = fromWire(wire, from, memberId);
-        if (received !== null) this.#context.loop.receive(received);
+        if (received !== null) this.#replica.loop.receive(received);
       }
-      if (batch.leaseNews !== null) this.#context.holders.onNews(from, batch.leaseNews);
+      if (batch.leaseNews !== null)
+        this.#context.observers.emit("leaseNews", from, batch.leaseNews);
       if (batch.health !== null) onHealthReport(this.#context, from, batch.health);
-      const { peerBytesReceived } = this.#context.stats;
+      const { peerBytesReceived } = this.#replica.stats;
       peerBytesReceived.set(from, (peerBytesReceived.get(from) ?? 0) + message.length);
     } catch (error) {
       // Any other error is a bug in this member and must not look like a lost connection.
@@ -245,7 +253,7 @@ class PeerStream implements StreamReceiver {
   onClose(): void {
     if (this.#peerHandshake === null) return;
     this.#context.diskIdentity.onStreamClosed(this.#peerHandshake.from, this);
-    this.#context.links.onPeerStreamClosed(this.#peerHandshake, this);
+    this.#replica.links.onPeerStreamClosed(this.#peerHandshake, this);
     this.#peerHandshake = null;
   }
 
@@ -268,21 +276,22 @@ class PeerStream implements StreamReceiver {
       this.#call.end(Status.failedPrecondition, "a peer stream begins with a handshake");
       return;
     }
-    const { diskIdentity, identity, logger } = this.#context;
+    const { diskIdentity } = this.#context;
+    const { identity, logger } = this.#replica;
     const from = theirs.from as MemberId;
     // `foreignError` and `error` are reasons to reject the peer, and are empty if there is none.
-    const foreignError = foreignReason(this.#context, theirs);
+    const foreignError = foreignReason(this.#replica, theirs);
     const isForeign = foreignError !== "";
     if (!isForeign) diskIdentity.onHandshake(theirs);
     // If the histories differ, `meet` rejects the peer too, and names the real cause.
-    const isUnknown = isStranger(this.#context, theirs) && !diskIdentity.isApart(from);
+    const isUnknown = isStranger(this.#replica, theirs) && !diskIdentity.isApart(from);
     const error = foreignError || (isUnknown ? ALONE_REFUSAL : diskIdentity.meet(theirs, this));
     const evidence = isForeign ? null : diskIdentity.evidenceFor(from);
     const handshake = { ...makeHandshake(identity, from, error), ...evidence };
     this.#call.send(encode(peerMessages({ handshake })));
     if (error === "") {
       this.#peerHandshake = theirs;
-      this.#context.links.onPeerHandshake(theirs, this);
+      this.#replica.links.onPeerHandshake(theirs, this);
       return;
     }
     if (this.#logLimit.admits())
@@ -293,11 +302,11 @@ class PeerStream implements StreamReceiver {
 
 /** Renews leases for the clients of a peer. Fails unless this member is the leader. */
 async function renewLeases(
-  context: RpcContext,
+  context: LeaseContext,
   { ids, checkedUser: user }: LeaseRenewRequest,
 ): Promise<LeaseRenewResponse> {
   const isAllowed = (id: bigint): boolean => {
-    const { auth, authorizer } = context.machine;
+    const { auth, authorizer } = context.replica.machine;
     if (user === "" || !auth.enabled) return true;
     return authorizer.checkLease({ user, authRevision: auth.revision }, "leaseWrite", id) === null;
   };
@@ -316,7 +325,7 @@ async function renewLeases(
  * The response says whether this member will rebuild its data.
  */
 function markDivergent(
-  context: RpcContext,
+  context: PeerContext,
   integrity: Integrity,
   { handshake, reason, condemned, copyId }: CondemnRequest,
 ): CondemnResponse {
@@ -327,16 +336,22 @@ function markDivergent(
 /**
  * Starts an election at the leader's request. This is Raft's TimeoutNow, sent as its own call so that it waits behind no entries.
  */
-function takeOver(context: RpcContext, request: TakeOverRequest): TakeOverResponse {
+function takeOver(context: PeerContext, request: TakeOverRequest): TakeOverResponse {
+  const { replica } = context;
   const from = checkedSender(context, request.handshake);
-  const { leader, term } = context.loop.softState;
+  const { leader, term } = replica.loop.softState;
   if (from === leader && request.term === term)
-    context.loop.receive({ kind: "timeoutNow", from, to: context.identity.memberId, term });
+    replica.loop.receive({
+      kind: "timeoutNow",
+      from,
+      to: replica.identity.memberId,
+      term,
+    });
   return {};
 }
 
 /** Returns the ID of the member that sent a request. Throws unless that member shares this member's history. */
-function checkedSender(context: RpcContext, handshake: Handshake | null): MemberId {
+function checkedSender(context: PeerContext, handshake: Handshake | null): MemberId {
   if (handshake === null)
     throw new QuorateError("failedPrecondition", "the request has no handshake");
   assertSameHistory(context, handshake);
@@ -345,11 +360,12 @@ function checkedSender(context: RpcContext, handshake: Handshake | null): Member
 
 /** Tells a peer about this member and its cluster. */
 function describe(
-  context: RpcContext,
+  context: PeerContext,
   { isLeaving }: Integrity,
   padding: Uint8Array,
 ): DescribeResponse {
-  const { identity, machine } = context;
+  const { replica } = context;
+  const { identity, machine } = replica;
   // A peer may take an answer to mean that it can rely on this member. So the call fails while this member is still joining, if
   // it has another history than the majority (`isKeptOut`), or if it is about to stop because of damage (`isLeaving`).
   const isJoining = machine.members.list().length === 0;
@@ -358,12 +374,12 @@ function describe(
     clusterId: identity.clusterId,
     memberId: identity.memberId,
     incarnation: identity.idSeed,
-    members: apiMembers(context),
+    members: apiMembers(replica),
     version: QUORATE_VERSION,
     clusterVersion: clusterVersionOf(machine),
     protocolMin: PROTOCOL_MIN,
     protocolMax: PROTOCOL_MAX,
-    leader: context.leader(),
+    leader: replica.leader(),
     raftAppliedIndex: machine.appliedIndex,
     padding,
   };
@@ -373,7 +389,7 @@ function describe(
  * Heavy writers wait for a voter that lags, but only while it serves its own clients. A sick one forwards their calls instead.
  */
 function onHealthReport(
-  { health, loop, machine }: Pick<RpcContext, "health" | "loop" | "machine">,
+  { replica: { loop, machine }, health }: PeerContext,
   peer: MemberId,
   report: HealthReport,
 ): void {

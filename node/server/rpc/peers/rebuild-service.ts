@@ -18,8 +18,9 @@ import { linearize } from "../../../replica/consensus/propose.ts";
 import { makeHandshake } from "../../../replica/peer/handshake.ts";
 import { SNAPSHOT_FORMAT } from "../../../replica/peer/snapshot-format.ts";
 import { INSTALL_SECONDS_MAX, SnapshotSender } from "../../../replica/peer/snapshot-sender.ts";
-import type { ClusterContext } from "../context.ts";
+import type { PeerContext } from "../context.ts";
 import { assertSameHistory } from "./refuse-peer.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 
 /** Time limit for applying the entries that the snapshot must contain. */
 const APPLY_MS_MAX = 20_000;
@@ -33,15 +34,17 @@ export interface RebuildLoad {
 }
 
 export class RebuildStream implements StreamReceiver {
-  readonly #context: ClusterContext;
+  readonly #context: PeerContext;
+  readonly #replica: Replica;
   readonly #call: StreamCall;
   readonly #load: RebuildLoad;
   #sender: SnapshotSender | null = null;
   #hasReceivedRequest = false;
   #isClosed = false;
 
-  constructor(context: ClusterContext, call: StreamCall, load: RebuildLoad) {
+  constructor(context: PeerContext, call: StreamCall, load: RebuildLoad) {
     this.#context = context;
+    this.#replica = context.replica;
     this.#call = call;
     this.#load = load;
   }
@@ -70,7 +73,7 @@ export class RebuildStream implements StreamReceiver {
   }
 
   async #serve(request: RebuildRequest): Promise<void> {
-    const { logger } = this.#context;
+    const { logger } = this.#replica;
     const { handshake } = request;
     if (handshake === null) {
       throw new QuorateError("invalidArgument", "a rebuild request begins with a handshake");
@@ -96,7 +99,7 @@ export class RebuildStream implements StreamReceiver {
         // The peer reads all keys of its new store before it returns.
         const startMs = INSTALL_SECONDS_MAX * 1000;
         const size = await this.#context.catchUps.during(peer, sealed.appliedIndex, send, startMs);
-        this.#context.loop.onSnapshotEnded(peer, sealed.appliedIndex as Index);
+        this.#replica.loop.onSnapshotEnded(peer, sealed.appliedIndex as Index);
         logger.info(
           { peer, index: sealed.appliedIndex, size },
           "sent a snapshot to a peer that is being rebuilt",
@@ -118,33 +121,33 @@ export class RebuildStream implements StreamReceiver {
     const context = this.#context;
     let neededIndex = least;
     if (isLogLost) {
-      if (!context.isLeader()) {
+      if (!context.replica.isLeader()) {
         throw new QuorateError(API_ERRORS.notLeader.code, API_ERRORS.notLeader.text);
       }
       // The peer has lost its log. Once a quorum without the peer has confirmed this leader, the leader's log has every entry
       // that the peer had acknowledged (integrity-2 in node/replica/integrity/DESIGN.md).
-      await linearize(context);
-      neededIndex = Math.max(least, context.raftStatus().lastIndex);
+      await linearize(context.replica);
+      neededIndex = Math.max(least, context.replica.raftStatus().lastIndex);
     }
     const deadline = performance.now() + APPLY_MS_MAX;
-    while (context.loop.applied < neededIndex) {
+    while (context.replica.loop.applied < neededIndex) {
       if (this.#isClosed || performance.now() > deadline) {
         throw new QuorateError("unavailable", `entry ${neededIndex} is not applied here yet`);
       }
       await sleep(POLL_MS);
     }
-    return await context.machine.buffer.sealedView();
+    return await context.replica.machine.buffer.sealedView();
   }
 
   /** Sends the view as a snapshot, and resolves with its size. */
   async #send(peer: MemberId, sealed: SealedView, givenUp: AbortSignal): Promise<number> {
     const call = this.#call;
     const header = snapshotHeader({
-      handshake: makeHandshake(this.#context.identity, peer),
+      handshake: makeHandshake(this.#replica.identity, peer),
       term: sealed.term,
       mark: { index: sealed.appliedIndex, term: sealed.term, membership: null },
       format: SNAPSHOT_FORMAT,
-      size: this.#context.machine.buffer.liveBytes,
+      size: this.#replica.machine.buffer.liveBytes,
       streamId: randomBytes(8).readBigUInt64BE(),
     });
     if (this.#isClosed) throw new Error("the peer ended the stream");

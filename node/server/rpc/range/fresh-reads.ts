@@ -6,11 +6,11 @@
 import { Peer } from "../../../../src/api/gen/methods.ts";
 import type { UnaryCall } from "../../../../src/grpc/service.ts";
 import { fail, failWith } from "../../../replica/consensus/fail.ts";
-import type { KvContext } from "../context.ts";
+import type { KvContext, FollowContext } from "../context.ts";
 import type { LeaderCall } from "../row.ts";
 
 /** Asks the leader to fetch everything that the followed cluster has acknowledged. */
-export const catchUp: LeaderCall<typeof Peer.followCatchUp> = {
+export const catchUp: LeaderCall<FollowContext, typeof Peer.followCatchUp> = {
   via: Peer.followCatchUp,
   // This changes nothing, but is declared as a write so that it is not retried. The client then learns at once that the followed
   // cluster does not answer.
@@ -47,7 +47,7 @@ export function whenFresh(
   call: UnaryCall,
   read: (isFresh: boolean) => void,
 ): void {
-  if (!context.machine.following.isActive) read(false);
+  if (!context.replica.machine.following.isActive) read(false);
   else
     context.freshness.confirm().then(
       () => {

@@ -88,7 +88,7 @@ export class RangeReply implements Holder, ReplySource {
   constructor(context: KvContext, call: UnaryCall, expectedBytes: number) {
     this.#context = context;
     this.#call = call;
-    this.#store = context.machine.store;
+    this.#store = context.replica.machine.store;
     this.#share = new ConnectionShare(context.memory.responses, call);
     this.#roomBytes = this.#share.roomBytes;
     this.#expectedBytes = expectedBytes;
@@ -209,7 +209,7 @@ export class RangeReply implements Holder, ReplySource {
       !call.hasBackpressure &&
       rows.bytes <= Math.max(COPIED_BYTES_MAX, call.roomBytes);
     const isSmall = isSentAtOnce && rows.bytes <= COPIED_BYTES_MAX;
-    const { ids, raftTerm } = this.#context.header(revision);
+    const { ids, raftTerm } = this.#context.replica.header(revision);
     const writer = openWriter();
     // The rows are already encoded as fields of the message, so they can be added as raw bytes, or follow the head.
     appendRangeBody(writer, [], more, count);
@@ -353,7 +353,7 @@ export class RangeReply implements Holder, ReplySource {
     if (this.#isReleased) return;
     if (this.#store.isClosed) return this.abort(STORE_REPLACED);
     const reason = String(error);
-    this.#context.logger.error({ reason }, "a range failed in the middle of its reply");
+    this.#context.replica.logger.error({ reason }, "a range failed in the middle of its reply");
     this.abort();
   }
 

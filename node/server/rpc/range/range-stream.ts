@@ -25,6 +25,7 @@ import { firstRowBytesOf } from "./read-size.ts";
 import { aheadBytesOf, messageBytesOf } from "./response-sizes.ts";
 import { systemScheduler } from "../../../base/runtime/scheduler.ts";
 import type { RequestStream } from "../row.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 
 /** Rows of the first message, as in etcd. */
 const FIRST_MESSAGE_ROWS = 10;
@@ -44,18 +45,20 @@ const PAUSE_MS = 1_000;
 
 export class RangeStream implements RequestStream {
   readonly #context: KvContext;
+  readonly #replica: Replica;
   readonly #call: StreamCall;
   #reader: ReadAhead | null = null;
 
   constructor(context: KvContext, call: StreamCall) {
     this.#context = context;
+    this.#replica = context.replica;
     this.#call = call;
   }
 
   onRequest(message: Uint8Array, principal: Principal | null): void {
-    this.#context.stats.readActivity++;
+    this.#replica.stats.readActivity++;
     const request = decodeRangeRequest(message);
-    const error = checkRangeStream(request) ?? corruptError(this.#context);
+    const error = checkRangeStream(request) ?? corruptError(this.#replica);
     if (error !== null) fail(this.#call, error);
     else void this.#run(toQuery(request), request.serializable, principal);
   }
@@ -70,7 +73,7 @@ export class RangeStream implements RequestStream {
       const error = await this.#awaitReadable(serializable);
       if (error !== null) throw toError(error);
       await systemScheduler.turn(this.#call);
-      if (this.#call.ended || failIfAuthChanged(this.#context, this.#call, principal)) return;
+      if (this.#call.ended || failIfAuthChanged(this.#replica, this.#call, principal)) return;
       if (query.countOnly) await this.#sendCount(query);
       else await this.#sendRows(query, principal);
     } catch (error) {
@@ -86,23 +89,25 @@ export class RangeStream implements RequestStream {
    * data is too old.
    */
   async #awaitReadable(serializable: boolean): Promise<ApiError | null> {
-    const { freshness, machine } = this.#context;
+    const { freshness } = this.#context;
+    const { machine } = this.#replica;
     if (serializable) return freshness.error;
     const waitsForFollowedCluster = machine.following.isActive;
     if (waitsForFollowedCluster) await freshness.confirm();
-    await linearize(this.#context);
+    await linearize(this.#replica);
     // The read also fails if this cluster is frozen, or has begun to follow another one during the wait.
-    return takeoverError(this.#context, waitsForFollowedCluster);
+    return takeoverError(this.#replica, waitsForFollowedCluster);
   }
 
   async #sendCount(query: RangeQuery): Promise<void> {
-    const outcome = await this.#context.machine.store.range(query, null, this.#call);
+    const outcome = await this.#replica.machine.store.range(query, null, this.#call);
     if (outcome.kind !== "rows") failRevision(this.#call, outcome);
     else this.#finish(NO_ROWS, outcome.revision, outcome.count);
   }
 
   async #sendRows(query: RangeQuery, principal: Principal | null): Promise<void> {
-    const { memory, machine, config } = this.#context;
+    const { memory } = this.#context;
+    const { machine, config } = this.#replica;
     const share = new ConnectionShare(memory.readAhead, this.#call);
     const reader = new ReadAhead(
       query,
@@ -131,7 +136,7 @@ export class RangeStream implements RequestStream {
       const revisionError = machine.store.revisionError(readRevision);
       const batch = revisionError ?? (await reader.take(rowsMax, aheadBytesOf(share, memory)));
       this.#call.expectReply(-expectedBytes);
-      if (failIfAuthChanged(this.#context, this.#call, principal)) return;
+      if (failIfAuthChanged(this.#replica, this.#call, principal)) return;
       if (batch.kind !== "batch") {
         failRevision(this.#call, batch);
         return;
@@ -159,7 +164,7 @@ export class RangeStream implements RequestStream {
   }
 
   async #read(query: RangeQuery, rows: RowFields): Promise<RangeSummary | RevisionError> {
-    const { machine, stats, config } = this.#context;
+    const { machine, stats, config } = this.#replica;
     const reading = Promise.resolve(machine.store.rangeInto(query, rows, /* wantsCount */ false));
     recordDuration(stats, config.warnApplyMs, reading);
     return await reading;
@@ -172,7 +177,7 @@ export class RangeStream implements RequestStream {
   async #countFrom(from: Key, query: RangeQuery, firstRevision: number): Promise<number | null> {
     const revision = query.revision > 0 ? query.revision : firstRevision;
     const rest: RangeQuery = { ...query, key: from, revision, limit: 0, countOnly: true };
-    const outcome = await this.#context.machine.store.range(rest, null, this.#call);
+    const outcome = await this.#replica.machine.store.range(rest, null, this.#call);
     if (outcome.kind === "rows") return outcome.count;
     failRevision(this.#call, outcome);
     return null;
@@ -187,7 +192,11 @@ export class RangeStream implements RequestStream {
   /** Sends the last message, the only one with the header and the count, and ends the call. */
   #finish(batch: Batch, revision: number, count: number): void {
     const { parts, bytes, keyAfterLimit } = batch;
-    const end = { header: this.#context.header(revision), more: keyAfterLimit !== null, count };
+    const end = {
+      header: this.#replica.header(revision),
+      more: keyAfterLimit !== null,
+      count,
+    };
     this.#call.sendParts([copyBytes(encodeRangeStreamHead(bytes, end)), ...parts]);
     this.#call.onSent(() => freeBatch(batch));
     this.#call.end(Status.ok, "");
@@ -200,7 +209,7 @@ export class RangeStream implements RequestStream {
    *   and 200 kB are allowed, the next message has 20 rows.
    */
   #nextRowCount(rows: number, bytes: number): number {
-    const targetBytes = this.#context.config.maxRequestBytes;
+    const targetBytes = this.#replica.config.maxRequestBytes;
     let next = rows;
     if (bytes < targetBytes / 2) next *= 2;
     else if (bytes > targetBytes * 2) next = Math.floor(next / 2);

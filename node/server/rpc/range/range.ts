@@ -45,6 +45,7 @@ import { replyGathered } from "./gathered-reply.ts";
 import { authRevisionError, type Principal } from "../access/principal.ts";
 import { RangeReply, type Reread } from "./range-reply.ts";
 import { ReadCall } from "./read-call.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 
 /** The typical size of a row without its value. */
 export const KEY_ROW_BYTES = 100;
@@ -90,13 +91,14 @@ export class RangeCall extends ReadCall<RangeQuery> {
     const { context, call, request: query, principal } = this;
     // `takeoverError` rejects the read if it could miss the writes of another cluster. That is so if this cluster is frozen, or
     // if it follows another one and the read has not waited for that cluster's writes (`isFresh`).
-    const error = isPositionQuery(query) ? null : takeoverError(context, this.isFresh);
+    const error = isPositionQuery(query) ? null : takeoverError(context.replica, this.isFresh);
     if (error !== null) {
       fail(call, error);
       return;
     }
     // The permission may have been revoked by an entry that this read must see.
-    if (context.machine.auth.enabled && failIfAuthChanged(context, call, principal)) return;
+    if (context.replica.machine.auth.enabled && failIfAuthChanged(context.replica, call, principal))
+      return;
     serveRange(context, call, query, principal);
   }
 
@@ -158,7 +160,7 @@ function nextAttempt(
 ): () => void {
   call.trace ??= new SerializableRangeTrace(query);
   return () => {
-    if (!failIfAuthChanged(context, call, principal))
+    if (!failIfAuthChanged(context.replica, call, principal))
       readRange(context, call, query, principal, knownBytes);
   };
 }
@@ -174,12 +176,13 @@ function readRange(
   principal: Principal | null,
   knownBytes: number = 0,
 ): void {
+  const { replica } = context;
   if (call.ended) return;
-  context.stats.readActivity++;
+  replica.stats.readActivity++;
 
   // Estimates the size of the rows, which decides what the range may have to wait for.
   const isList = query.end !== null && !query.countOnly;
-  const expectedBytes = isList ? knownBytes || expectedBytesOf(context, query) : 0;
+  const expectedBytes = isList ? knownBytes || expectedBytesOf(replica, query) : 0;
   const isLarge = expectedBytes > PART_BYTES;
   const whenReady = waitBeforeRead(context, call, query, expectedBytes);
   if (whenReady !== null) {
@@ -187,7 +190,7 @@ function readRange(
     return;
   }
 
-  const { ranges } = context.stats;
+  const { ranges } = replica.stats;
   // Only a sample of the ranges that are answered at once is timed. -1 means that this range is not in the sample.
   const beganMs = ranges.isSampled() ? performance.now() : -1;
   const reading = isList
@@ -200,7 +203,7 @@ function readRange(
 
   // The answer waits for the disk. Only a serializable range has no trace yet.
   call.trace ??= new SerializableRangeTrace(query);
-  recordDuration(context.stats, context.config.warnApplyMs, reading);
+  recordDuration(replica.stats, replica.config.warnApplyMs, reading);
   const readEnded = reading.catch((error: unknown) => {
     // `RowsReleased` only means that the reply was aborted, for example because the client canceled the call.
     if (!(error instanceof RowsReleased)) failWith(call, error);
@@ -225,13 +228,13 @@ function waitBeforeRead(
   const isRoomShort =
     query.end === null && call.roomBytes < Infinity && !query.countOnly && !query.keysOnly;
   const valueBytes = isRoomShort
-    ? (context.machine.store.sizeOf(query.key) ?? diskReads.expectedBytes)
+    ? (context.replica.machine.store.sizeOf(query.key) ?? diskReads.expectedBytes)
     : 0;
   if (valueBytes > Math.max(PART_BYTES, call.roomBytes)) return call.onRoom.bind(call, valueBytes);
   const isLarge = expectedBytes > PART_BYTES;
   const share = new ConnectionShare(isLarge ? memory.responses : memory.diskReads, call);
   const bytes = isLarge ? expectedBytes : diskReads.expectedBytes;
-  if (share.hasRoomFor(bytes) || (!isLarge && isInMemory(context, query))) return null;
+  if (share.hasRoomFor(bytes) || (!isLarge && isInMemory(context.replica, query))) return null;
   return share.awaitRoom.bind(share, bytes);
 }
 
@@ -247,7 +250,7 @@ function serveKey(
 ): Promise<void> | null {
   let outcome: RangeOutcome | Promise<RangeOutcome>;
   try {
-    outcome = context.machine.store.range(query, scratch, call);
+    outcome = context.replica.machine.store.range(query, scratch, call);
   } catch (error) {
     return Promise.reject(error);
   }
@@ -255,7 +258,7 @@ function serveKey(
   if (outcome.kind !== "rows") failRevision(call, outcome);
   else {
     const { revision, rows, more, count } = outcome;
-    call.reply(encodeRangeResponseRaw(context.header(revision), rows, more, count));
+    call.reply(encodeRangeResponseRaw(context.replica.header(revision), rows, more, count));
   }
   return null;
 }
@@ -268,12 +271,12 @@ async function serveKeyLater(
   principal: Principal | null,
 ): Promise<void> {
   const outcome = await reading;
-  if (failIfAuthChanged(context, call, principal)) return;
+  if (failIfAuthChanged(context.replica, call, principal)) return;
   if (outcome.kind !== "rows") {
     failRevision(call, outcome);
     return;
   }
-  const header = context.header(outcome.revision);
+  const header = context.replica.header(outcome.revision);
   const size = replyGathered(call, (writer) => {
     appendRangeBody(writer, outcome.rows, outcome.more, outcome.count);
     appendHeader(writer, header.ids, header.revision, header.raftTerm);
@@ -293,7 +296,7 @@ function serveList(
   expectedBytes: number,
 ): Promise<void> | null {
   const isShort = expectedBytes <= PART_BYTES;
-  const { store } = context.machine;
+  const { store } = context.replica.machine;
   const reply = new RangeReply(context, call, expectedBytes);
   // `cancelRange` finds the reply there.
   call.context = reply;
@@ -312,7 +315,7 @@ function serveList(
   const sendLater = async (listing: Promise<RangeSummary>): Promise<void> => {
     const summary = await listing;
     if (isShort) context.diskReads.onRead(reply.rows.bytes);
-    if (failIfAuthChanged(context, call, principal)) reply.abort();
+    if (failIfAuthChanged(context.replica, call, principal)) reply.abort();
     else await send(summary);
   };
   const onError = (error: unknown): Promise<never> => {
@@ -349,11 +352,11 @@ export function recordDuration(stats: MemberStats, warnMs: number, range: Promis
 
 /** Ends the call with an error and returns true if users or roles have changed since the caller was authorized. */
 export function failIfAuthChanged(
-  context: KvContext,
+  replica: Replica,
   call: ServerCall,
   principal: Principal | null,
 ): boolean {
-  const error = authRevisionError(context, principal);
+  const error = authRevisionError(replica, principal);
   if (error !== null) fail(call, error);
   return error !== null;
 }
@@ -364,12 +367,12 @@ export function cancelRange(call: ServerCall): void {
 }
 
 /** Whether a short range certainly needs no record from disk, so that it does not have to wait for reads that do. */
-function isInMemory(context: KvContext, query: RangeQuery): boolean {
+function isInMemory(replica: Replica, query: RangeQuery): boolean {
   // The key index is in memory, and suffices for queries that need no values.
   if (query.countOnly || isAnsweredByIndex(query)) return true;
   // The index also caches the current `record` of some keys. A null record is only on disk, as older versions may be.
   if (query.revision > 0) return false;
-  const { store } = context.machine;
+  const { store } = replica.machine;
   if (query.end === null) return (store.current(query.key)?.record ?? null) !== null;
   return store
     .keysIn(query.key, query.end)
@@ -382,7 +385,7 @@ export function failRevision(call: ServerCall, { kind }: RevisionError): void {
 }
 
 /** The probable size of a range's rows, if its values are as large as the others in the store. */
-export function expectedBytesOf({ machine: { store } }: KvContext, query: RangeQuery): number {
+export function expectedBytesOf({ machine: { store } }: Replica, query: RangeQuery): number {
   const rowBytes = query.keysOnly ? KEY_ROW_BYTES : Math.ceil(store.averageRecordBytes);
   const limit = query.limit > 0 ? query.limit : Number.POSITIVE_INFINITY;
   if (limit * rowBytes <= PART_BYTES) return limit * rowBytes;

@@ -30,11 +30,11 @@ export function readOnlyTxn(
 ): void {
   if (!isSerializable(request)) {
     whenFresh(context, call, (isFresh) =>
-      context.loop.linearize(new ReadTxnCall(context, call, request, principal, isFresh)),
+      context.replica.loop.linearize(new ReadTxnCall(context, call, request, principal, isFresh)),
     );
     return;
   }
-  context.stats.readActivity++;
+  context.replica.stats.readActivity++;
   whenNewEnough(context, call, () => {
     // `isFresh` says that a read need not wait for the followed cluster any more. A serializable read never has to.
     new ReadTxnCall(context, call, request, principal, /* isFresh */ true).serve();
@@ -68,7 +68,7 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
    */
   async #compareAndReply(): Promise<void> {
     const { context, call } = this;
-    const { machine } = context;
+    const { machine } = context.replica;
     const executor = new Executor(machine.store, machine.lessor);
     const pin = machine.store.pin(executor.currentPosition());
     try {
@@ -78,21 +78,21 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
       // Count the reply as queued already, so that backpressure limits how many such reads begin.
       const expectedBytes = step.done === true ? 0 : context.diskReads.expectedBytes;
       call.expectReply(expectedBytes);
-      while (step.done !== true && !call.ended && context.machine === machine) {
+      while (step.done !== true && !call.ended && context.replica.machine === machine) {
         if (step.value.length === 0) await systemScheduler.turn(call);
         step = comparisons.next(await machine.store.records(step.value));
       }
       call.expectReply(-expectedBytes);
       // `context.machine` changes if a snapshot from the leader is installed while the disk is read.
-      if (step.done === true && context.machine === machine)
+      if (step.done === true && context.replica.machine === machine)
         return this.#reply(executor, step.value, pin);
     } catch (error) {
-      if (context.machine === machine) failWith(call, error);
+      if (context.replica.machine === machine) failWith(call, error);
     }
     // The call has ended or failed, or the state machine was replaced. Otherwise `#reply` has taken over the pin.
     pin.release();
     // If a snapshot has replaced the state machine meanwhile, the transaction starts over on the new one.
-    if (context.machine !== machine && !call.ended) await this.#compareAndReply();
+    if (context.replica.machine !== machine && !call.ended) await this.#compareAndReply();
     else call.end(Status.cancelled, ""); // Its connection counts an abandoned call until it is answered.
   }
 
@@ -104,21 +104,22 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
     const { context, call, request } = this;
     // Fails if users or roles have changed since the caller was authorized. An empty transaction needs no user.
     const checkAuthUnchanged = (): ApiError | null =>
-      isEmptyTxn(request) ? null : authRevisionError(context, this.principal);
+      isEmptyTxn(request) ? null : authRevisionError(context.replica, this.principal);
     // Only a call that has waited for a read index has `times`.
     const isLinearizable = this.times !== null;
     // A linearizable transaction fails if it could miss the writes of another cluster, for example because this one is frozen.
-    const otherClusterError = isLinearizable ? takeoverError(context, this.isFresh) : null;
+    const otherClusterError = isLinearizable ? takeoverError(context.replica, this.isFresh) : null;
     const revision = pin.main;
     const error =
       otherClusterError ??
       checkAuthUnchanged() ??
-      executor.check(branch, context.machine.versions, revision);
+      executor.check(branch, context.replica.machine.versions, revision);
     if (error === null) {
       const op = executor.read(branch, pin);
       // A range that asks for an earlier revision needs an earlier pin.
       const main = oldestRevision(op, revision);
-      const oldest = main < revision ? context.machine.store.pin({ main, sub: pin.sub }) : pin;
+      const oldest =
+        main < revision ? context.replica.machine.store.pin({ main, sub: pin.sub }) : pin;
       if (oldest !== pin) pin.release();
       replyOp(context, call, { op, revision: op.revision, pin: oldest, check: checkAuthUnchanged });
       return;

@@ -22,6 +22,7 @@ import { RangeReply } from "./range-reply.ts";
 import { expectedBytesOf } from "./range.ts";
 import { appendBody } from "./txn-encoding.ts";
 import { type OpRead, readsOf, ResponseRows, rowsAtHand } from "./txn-rows.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 
 interface OpResult {
   readonly op: OpReply;
@@ -34,17 +35,18 @@ interface OpResult {
 
 /** Reads the rows of an operation, and replies. Releases the pin afterward, also after a failure. */
 export function replyOp(context: KvContext, call: UnaryCall, result: OpResult): void {
+  const { replica } = context;
   const { op, revision, pin } = result;
-  const { store } = context.machine;
+  const { store } = replica.machine;
   try {
     const reads = readsOf(store, op);
     const lacksRoom = reads.length > 0 && (call.hasBackpressure || call.roomBytes < Infinity);
     const byOp = lacksRoom ? null : rowsAtHand(store, reads);
     if (byOp === null) {
-      replyLikeList(context, call, result, reads, expectedBytesOfAll(context, reads));
+      replyLikeList(context, call, result, reads, expectedBytesOfAll(replica, reads));
       return;
     }
-    const { ids, raftTerm } = context.header(revision);
+    const { ids, raftTerm } = replica.header(revision);
     replyGathered(call, (writer) => {
       appendBody(writer, op, byOp);
       appendHeader(writer, ids, revision, raftTerm);
@@ -61,13 +63,13 @@ function failReply(call: UnaryCall, thrown: unknown): void {
   call.end(status, text);
 }
 
-function expectedBytesOfAll(context: KvContext, reads: readonly OpRead[]): number {
-  const recordBytes = Math.ceil(context.machine.store.averageRecordBytes);
+function expectedBytesOfAll(replica: Replica, reads: readonly OpRead[]): number {
+  const recordBytes = Math.ceil(replica.machine.store.averageRecordBytes);
   let bytes = 0;
   for (const read of reads) {
     if (read.kind === "versions") bytes += read.versions.length * recordBytes;
     else if (read.op.kind === "deleteRange") bytes += read.op.deleted * recordBytes;
-    else if (!read.query.countOnly) bytes += expectedBytesOf(context, read.query);
+    else if (!read.query.countOnly) bytes += expectedBytesOf(replica, read.query);
   }
   return bytes;
 }
@@ -79,9 +81,10 @@ function replyLikeList(
   reads: readonly OpRead[],
   expectedBytes: number,
 ): void {
-  const { machine, memory } = context;
+  const { memory } = context;
+  const { machine } = context.replica;
   const begin = (): void => {
-    if (!call.ended && context.machine === machine) {
+    if (!call.ended && context.replica.machine === machine) {
       void readAndSend(context, call, result, reads, expectedBytes);
       return;
     }
@@ -109,7 +112,8 @@ async function readAndSend(
   reads: readonly OpRead[],
   expectedBytes: number,
 ): Promise<void> {
-  const { diskReads, machine } = context;
+  const { diskReads } = context;
+  const { machine } = context.replica;
   const pin = assertDefined(result.pin, "the rows of a reply are pinned");
   const reply = new RangeReply(context, call, reservedBytesOf(context, call, expectedBytes));
   const { rows } = reply;
@@ -128,7 +132,7 @@ async function readAndSend(
     if (isShortDiskRead) diskReads.onRead(rows.bytes);
     const error = result.check?.() ?? null;
     if (error !== null) throw toError(error);
-    if (reply.hasOutgrownRoom && context.machine === machine) {
+    if (reply.hasOutgrownRoom && context.replica.machine === machine) {
       reply.abort();
       return replyLikeList(context, call, result, reads, rows.bytes);
     }

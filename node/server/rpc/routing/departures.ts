@@ -21,6 +21,7 @@ import type { MovingStream } from "../forward/moving-stream.ts";
 import { hasToken } from "../access/principal.ts";
 import type { Repeats } from "./repeats.ts";
 import type { MemberFacts } from "./route.ts";
+import type { States } from "../../../replica/consensus/states.ts";
 
 /**
  * A connection or stream may stay for this share of the time since the member began to ask, and at least an election timeout. For
@@ -44,10 +45,16 @@ const RECONNECT_ELECTIONS = 3;
 /** With this minimum age, even a new connection gets a GOAWAY. */
 const ANY_AGE_MS = 0;
 
+interface DeparturesContext {
+  readonly replica: Replica;
+  readonly states: States;
+}
+
 export class Departures {
   /** The number of streams that were ended. */
   endedCount = 0;
-  readonly #context: Replica;
+  readonly #context: DeparturesContext;
+  readonly #replica: Replica;
   readonly #member: MemberFacts;
   readonly #repeats: Repeats;
   /** The queue of streams to end, oldest first, with the time when each was opened or put back because it could not be ended. */
@@ -60,9 +67,10 @@ export class Departures {
   /** How many more connections may get a GOAWAY before the next heartbeat. */
   #goawaysLeft = 0;
 
-  constructor(context: Replica, member: MemberFacts, repeats: Repeats) {
+  constructor(context: DeparturesContext, member: MemberFacts, repeats: Repeats) {
     this.#member = member;
     this.#context = context;
+    this.#replica = context.replica;
     this.#repeats = repeats;
   }
 
@@ -83,8 +91,9 @@ export class Departures {
 
   /** Called at each heartbeat. Starts or stops asking clients to reconnect, and ends the streams that are due. */
   tick(nowMs: number): void {
-    const { config, states } = this.#context;
-    if (this.#context.isLeader()) this.#lastLedAtMs = nowMs;
+    const { states } = this.#context;
+    const { config } = this.#replica;
+    if (this.#replica.isLeader()) this.#lastLedAtMs = nowMs;
     const { calls } = states;
     const isRejecting = calls === "reject" || calls === "withhold";
     if (!isRejecting) this.#lastServedAtMs = nowMs;
@@ -97,7 +106,7 @@ export class Departures {
   }
 
   #allowedStayMs(nowMs: number, askingSinceMs: number): number {
-    return Math.max(this.#context.config.electionMs, STAY_SHARE * (nowMs - askingSinceMs));
+    return Math.max(this.#replica.config.electionMs, STAY_SHARE * (nowMs - askingSinceMs));
   }
 
   /**
@@ -113,7 +122,7 @@ export class Departures {
   #endStreams(nowMs: number, askingSinceMs: number): void {
     const dueIfQueuedByMs = nowMs - this.#allowedStayMs(nowMs, askingSinceMs);
     // After that long without service, a stream ends even if its client may lose its place, as it would at a restart.
-    const patienceMs = SHORT_CUT_MS + RECONNECT_ELECTIONS * this.#context.config.electionMs;
+    const patienceMs = SHORT_CUT_MS + RECONNECT_ELECTIONS * this.#replica.config.electionMs;
     const isLasting = nowMs - this.#lastServedAtMs > patienceMs;
     for (const [stream, queuedAtMs] of this.#streams) {
       if (queuedAtMs > dueIfQueuedByMs || this.#goawaysLeft <= 0) return;

@@ -8,18 +8,35 @@ import { NO_MEMBER } from "../../../../src/raft/types.ts";
 import { isSecure } from "../../../base/config/urls.ts";
 import { allMembersServe } from "../../../replica/consensus/cluster-version.ts";
 import { isGoClient, namesMember, redirectConsentOf, requiresLeader } from "./client-kind.ts";
-import type { RpcContext } from "../context.ts";
 import { ForwardedCall } from "../forward/forwarded-call.ts";
 import type { CallFacts, MemberFacts } from "./route.ts";
 import type { Rpc } from "../rpcs.ts";
-import { type Floor, NO_FLOOR } from "../forward/read-floor.ts";
+import { type Floor, NO_FLOOR, type ReadFloor } from "../forward/read-floor.ts";
 import { replyBytesOf, SHORT_REPLY_BYTES } from "../range/read-size.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
+import type { DiskIdentity } from "../../../replica/disk-identity/disk-identity.ts";
+import type { HealthMonitor } from "../../../replica/consensus/health-monitor.ts";
+import type { PathChecks } from "../../../replica/peer/path-checks.ts";
+import type { RestartGate } from "../../../replica/upkeep/restart-gate.ts";
+import type { States } from "../../../replica/consensus/states.ts";
+import type { SuccessorWatch } from "../../follow/successor-watch.ts";
+
+export interface FactsContext {
+  readonly replica: Replica;
+  readonly diskIdentity: DiskIdentity;
+  readonly floor: ReadFloor;
+  readonly health: HealthMonitor;
+  readonly paths: PathChecks;
+  readonly restartGate: RestartGate;
+  readonly states: States;
+  readonly successor: SuccessorWatch;
+}
 
 /** Each fact is read from the member when it is used, so one object serves all calls. */
 export class CurrentMember implements MemberFacts {
-  readonly #context: RpcContext;
+  readonly #context: FactsContext;
 
-  constructor(context: RpcContext) {
+  constructor(context: FactsContext) {
     this.#context = context;
   }
 
@@ -28,11 +45,11 @@ export class CurrentMember implements MemberFacts {
   }
 
   get hasLeader(): boolean {
-    return this.#context.leader() !== NO_MEMBER;
+    return this.#context.replica.leader() !== NO_MEMBER;
   }
 
   get isLearner(): boolean {
-    return this.#context.isLearner();
+    return this.#context.replica.isLearner();
   }
 
   get hasWrongDisk(): boolean {
@@ -100,10 +117,10 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
   wasLost = false;
   /** Whether a write that is to be forwarded has waited until the sockets were read. */
   hasWaitedForCancel = false;
-  readonly #context: RpcContext;
+  readonly #context: FactsContext;
 
   /** `request` is null for a stream, unless its row has `reads`. It is not kept. */
-  constructor(context: RpcContext, rpc: Rpc, call: Call, request: Uint8Array | null) {
+  constructor(context: FactsContext, rpc: Rpc, call: Call, request: Uint8Array | null) {
     const { row, spec } = rpc;
     const head = call instanceof ForwardedCall ? call.head : null;
     this.#context = context;
@@ -132,7 +149,7 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
     const isEstimated = decoded !== null && context.states.calls === "forward";
     this.isRead = ranges !== null;
     this.replyBytes = isEstimated
-      ? replyBytesOf(context.machine.store, ranges ?? row.returns?.(decoded) ?? [])
+      ? replyBytesOf(context.replica.machine.store, ranges ?? row.returns?.(decoded) ?? [])
       : 0;
     // A stream that has moved here is accepted without a leader, because an impaired leader moves its streams while its successor
     // is being elected.
@@ -155,11 +172,12 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
 
   get isImplemented(): boolean {
     const { since } = this.rpc.row;
-    return since === undefined || allMembersServe(this.#context, since);
+    return since === undefined || allMembersServe(this.#context.replica, since);
   }
 
   get exposesCredential(): boolean {
-    const { config, links, states } = this.#context;
+    const { states } = this.#context;
+    const { config, links } = this.#context.replica;
     const { forwardingPeer } = states;
     if (forwardingPeer === null || links.routeTo(forwardingPeer)?.url.startsWith("https:") === true)
       return false;
@@ -168,7 +186,8 @@ export class ArrivedCall<Call extends ServerCall = ServerCall> implements CallFa
   }
 
   get needsNewerData(): boolean {
-    const { floor, machine } = this.#context;
+    const { floor } = this.#context;
+    const { machine } = this.#context.replica;
     return this.call instanceof ForwardedCall
       ? this.call.head.appliedIndex > machine.appliedIndex
       : floor.mustWaitFor(this.floor);

@@ -6,20 +6,28 @@
 import { MEMBER_STATES } from "../../../../src/api/member-states.ts";
 import { requestTimeoutMs } from "../../../base/config/config.ts";
 import type { Replica } from "../../../replica/consensus/replica.ts";
+import type { HealthMonitor } from "../../../replica/consensus/health-monitor.ts";
+import type { States } from "../../../replica/consensus/states.ts";
 
 /** A member stays late for this many election timeouts, because each change moves all of its watches. */
 const LATE_ELECTIONS = 3;
 const NEVER = Number.NEGATIVE_INFINITY;
 
+interface LagContext {
+  readonly replica: Replica;
+  readonly health: HealthMonitor;
+  readonly states: States;
+}
+
 export class Lag {
-  readonly #context: Replica;
+  readonly #context: LagContext;
   /** Null if no read is waiting. */
   #readBeganMs: number | null = null;
   #lateUntilMs = NEVER;
   /** When the member noticed that its disk stalls, and had a forwarding peer. Null unless the member is still late. */
   #stalledAtMs: number | null = null;
 
-  constructor(context: Replica) {
+  constructor(context: LagContext) {
     this.#context = context;
   }
 
@@ -30,7 +38,8 @@ export class Lag {
 
   /** Called at each heartbeat while the member may be missing entries. */
   measure(nowMs: number): void {
-    const { config, health } = this.#context;
+    const { health } = this.#context;
+    const { config } = this.#context.replica;
     if (this.#readBeganMs === null) {
       this.#readBeganMs = nowMs;
       this.#read();
@@ -50,7 +59,8 @@ export class Lag {
    *   late by the whole request timeout.
    */
   failHopelessWaits(nowMs: number): void {
-    const { config, health, loop, states } = this.#context;
+    const { health, states } = this.#context;
+    const { config, loop } = this.#context.replica;
     if (!this.isLate) {
       this.#stalledAtMs = null;
       return;
@@ -69,7 +79,7 @@ export class Lag {
   }
 
   #read(): void {
-    const { loop } = this.#context;
+    const { loop } = this.#context.replica;
     if (loop.reads.isStopped) return;
     loop.linearize({
       outlastsStall: true,

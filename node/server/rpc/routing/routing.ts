@@ -15,7 +15,7 @@ import { corruptError, nonVoterError } from "../../../replica/consensus/propose.
 import { IGNORE_ALL } from "../access/authorize.ts";
 import { mayBeProxy } from "./client-kind.ts";
 import { Departures } from "./departures.ts";
-import { ArrivedCall, CurrentMember, readsState } from "./facts.ts";
+import { ArrivedCall, CurrentMember, readsState, type FactsContext } from "./facts.ts";
 import { ForwardedCall } from "../forward/forwarded-call.ts";
 import { type MoveContext, MovingStream, type OpenMovable } from "../forward/moving-stream.ts";
 import { HeldCalls } from "./held-calls.ts";
@@ -31,11 +31,13 @@ const REPEAT_PAUSE_MS = 150;
 /** At most this many streams move per heartbeat, so that moving many does not block the event loop. */
 const MOVES_PER_TICK = 500;
 
+interface RoutingContext extends FactsContext, MoveContext {}
+
 type UnaryMethod = Extract<Method, { kind: "unary" }>;
 type StreamMethod = Exclude<Method, UnaryMethod>;
 
 export class Routing {
-  readonly #context: MoveContext;
+  readonly #context: RoutingContext;
   readonly #member: MemberFacts;
   readonly #held: HeldCalls;
   readonly #repeats: Repeats;
@@ -49,11 +51,11 @@ export class Routing {
   #isRoundDue = false;
   #rejectedCount = 0;
 
-  constructor(context: MoveContext) {
+  constructor(context: RoutingContext) {
     this.#context = context;
     this.#member = new CurrentMember(context);
-    this.#held = new HeldCalls(context.config, this.#member);
-    this.#repeats = new Repeats(context.config.heartbeatMs);
+    this.#held = new HeldCalls(context.replica.config, this.#member);
+    this.#repeats = new Repeats(context.replica.config.heartbeatMs);
     this.#departures = new Departures(context, this.#member, this.#repeats);
   }
 
@@ -218,7 +220,7 @@ export class Routing {
       case "unavailable": {
         // As in etcd, a member that the alarm CORRUPT names says so. etcd's grpc-proxy would then give up its watches in silence.
         const saysCorrupt = this.#member.isOutvoted && !(form === "movable" && mayBeProxy(call));
-        const corrupt = saysCorrupt ? corruptError(this.#context) : null;
+        const corrupt = saysCorrupt ? corruptError(this.#context.replica) : null;
         if (corrupt !== null) return fail(call, corrupt);
         // After "unavailable", etcdctl asks the same member for its snapshot again, without end.
         const isFinal = this.#member.isOutvoted && spec === Maintenance.snapshot;
@@ -228,7 +230,7 @@ export class Routing {
       case "noLeader":
         return fail(call, API_ERRORS.noLeader);
       case "nonVoter":
-        return fail(call, nonVoterError(this.#context));
+        return fail(call, nonVoterError(this.#context.replica));
       case "unimplemented":
         // This is the answer of an etcd that does not have the method.
         return call.end(

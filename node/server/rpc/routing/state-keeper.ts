@@ -18,15 +18,15 @@ import {
 } from "../../../../src/api/member-states.ts";
 import { type MemberId, NO_MEMBER } from "../../../../src/raft/types.ts";
 import type { HealthMonitor } from "../../../replica/consensus/health-monitor.ts";
-import type { Replica, States } from "../../../replica/consensus/replica.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 import type { Freshness } from "../../follow/freshness.ts";
 import type { DiskIdentity } from "../../../replica/disk-identity/disk-identity.ts";
 import type { Fence } from "../../../replica/integrity/fence.ts";
 import type { RestartGate } from "../../../replica/upkeep/restart-gate.ts";
 import { majority } from "../../../../src/raft/quorum.ts";
-import type { Links } from "../../../replica/peer/links.ts";
 import type { PathChecks } from "../../../replica/peer/path-checks.ts";
 import { Lag } from "./lag.ts";
+import type { States } from "../../../replica/consensus/states.ts";
 
 /**
  * The forwarding peer is replaced only by a peer whose round trip is this much shorter, because each change moves all streams.
@@ -37,18 +37,19 @@ const LEADER_BONUS_MS = 20;
 /** After this many election timeouts without a leader or a ready peer, the member assumes that it has no quorum. */
 const NO_QUORUM_ELECTIONS = 2;
 
-interface StateContext extends Replica {
+interface StateContext {
+  readonly replica: Replica;
   readonly diskIdentity: DiskIdentity;
   readonly fence: Fence;
   readonly freshness: Freshness;
   readonly health: HealthMonitor;
-  readonly links: Links;
   readonly paths: PathChecks;
   readonly restartGate: RestartGate;
 }
 
 export class StateKeeper implements States {
   readonly #context: StateContext;
+  readonly #replica: Replica;
   readonly lag: Lag;
   readonly #firstRead = Promise.withResolvers<void>();
   #isFirstReadDone = false;
@@ -72,7 +73,8 @@ export class StateKeeper implements States {
 
   constructor(context: StateContext) {
     this.#context = context;
-    this.lag = new Lag(context);
+    this.#replica = context.replica;
+    this.lag = new Lag({ replica: context.replica, health: context.health, states: this });
   }
 
   /** Resolves after the first linearizable read. As in etcd, the member is not ready until then. */
@@ -83,18 +85,19 @@ export class StateKeeper implements States {
   /** The state of this member. If several states apply, the first one below wins. */
   get own(): MemberState {
     const context = this.#context;
-    const { diskIdentity, config, freshness, health, identity, machine } = context;
+    const { diskIdentity, freshness, health } = context;
+    const { config, identity, machine } = context.replica;
     if (diskIdentity.isKeptOut) return "keptOut";
     if (diskIdentity.isSuspended) return "suspended";
     if (context.fence.isRaised) return "outvoted";
-    if (context.isLearner()) return "learner";
+    if (context.replica.isLearner()) return "learner";
     if (machine.alarms.isCorrupt(identity.memberId)) return "corrupt";
     if (health.isCutOff) return "cutOff";
     if (health.impairment === "disk" || health.impairment === "leaderLink") return "impaired";
     if (health.impairment !== null) return "slow";
     if (this.#isBehind) return "behind";
     if (this.#isStopping) return "stopping";
-    const hasLeader = context.leader() !== NO_MEMBER;
+    const hasLeader = context.replica.leader() !== NO_MEMBER;
     // A member that still has no leader one election timeout after its start is leaderless instead of starting.
     const isStarting =
       !this.#isFirstReadDone &&
@@ -118,7 +121,7 @@ export class StateKeeper implements States {
     if (MEMBER_STATES[state].isReady) return "";
     if (this.withheld !== null) return this.withheld;
     if (health.impairment !== null) return describeImpairment(health.impairment);
-    if (this.#context.leader() === NO_MEMBER) return "there is no leader";
+    if (this.#replica.leader() === NO_MEMBER) return "there is no leader";
     if (state === "corrupt") return "alarm CORRUPT of this member";
     if (state === "stale" && freshness.error !== null) return freshness.error.text;
     return `this member ${MEMBER_STATES[state].means}`;
@@ -145,9 +148,9 @@ export class StateKeeper implements States {
   }
 
   get lacksQuorum(): boolean {
-    if (this.#context.leader() !== NO_MEMBER) return false;
+    if (this.#replica.leader() !== NO_MEMBER) return false;
     const unseenMs = performance.now() - this.#quorumSeenAtMs;
-    return unseenMs >= NO_QUORUM_ELECTIONS * this.#context.config.electionMs;
+    return unseenMs >= NO_QUORUM_ELECTIONS * this.#replica.config.electionMs;
   }
 
   /**
@@ -157,16 +160,21 @@ export class StateKeeper implements States {
    * - The peer is suspended if its disk has lost data. Raft knows that before the peer reports it.
    */
   of(id: MemberId): MemberState {
-    const { diskIdentity, health, identity } = this.#context;
+    const { diskIdentity, health } = this.#context;
+    const { identity } = this.#replica;
     if (id === identity.memberId) return this.own;
     if (diskIdentity.isApart(id)) return "keptOut";
-    if (this.#context.raftStatus().suspended.has(id)) return "suspended";
+    if (this.#replica.raftStatus().suspended.has(id)) return "suspended";
     return health.stateOf(id) ?? "serving";
+  }
+
+  isFitToLead(peer: MemberId): boolean {
+    return MEMBER_STATES[this.of(peer)].mayLead && !this.#context.health.isPeerImpaired(peer);
   }
 
   start(): void {
     this.#startedAtMs = performance.now();
-    this.#catchUpDeadlineMs = this.#startedAtMs + this.#context.config.electionMs;
+    this.#catchUpDeadlineMs = this.#startedAtMs + this.#replica.config.electionMs;
     this.#quorumSeenAtMs = this.#startedAtMs;
     this.lag.measure(this.#startedAtMs);
     this.#catchUp();
@@ -181,8 +189,9 @@ export class StateKeeper implements States {
    * heartbeat, after the member has judged its health. The heartbeat came `lateMs` late.
    */
   tick(nowMs: number, lateMs: number): void {
-    const { config, health, paths } = this.#context;
-    const hasLeader = this.#context.leader() !== NO_MEMBER;
+    const { health, paths } = this.#context;
+    const { config } = this.#replica;
+    const hasLeader = this.#replica.leader() !== NO_MEMBER;
     const wasPaused = lateMs > config.electionMs;
     if (health.impairment !== null || !hasLeader || wasPaused) this.#requireCatchUp(nowMs);
     if (hasLeader) this.#quorumSeenAtMs = nowMs;
@@ -200,7 +209,7 @@ export class StateKeeper implements States {
     if (ready.some((peer) => MEMBER_STATES[this.of(peer)].isReady)) this.#quorumSeenAtMs = nowMs;
     // A member is behind only if some peer is ready. The leader never is behind, however long its first commit takes.
     this.#isBehind =
-      nowMs >= this.#catchUpDeadlineMs && ready.length > 0 && !this.#context.isLeader();
+      nowMs >= this.#catchUpDeadlineMs && ready.length > 0 && !this.#replica.isLeader();
     // A ready peer cannot stand in if it is disconnected.
     const candidates = ready.filter((peer) => health.takesCalls(peer));
     for (const peer of candidates) paths.maybeCheck(peer);
@@ -217,7 +226,8 @@ export class StateKeeper implements States {
    * tell, because it has no reports to compare this member with.
    */
   #isCutOffSinceStart(): boolean {
-    const { config, health, links, machine } = this.#context;
+    const { health } = this.#context;
+    const { config, links, machine } = this.#replica;
     if (this.#isFirstReadDone || !config.avoidImpaired) return false;
     if (this.own !== "leaderless" || !this.lacksQuorum) return false;
     const { voters } = machine.membership();
@@ -232,7 +242,8 @@ export class StateKeeper implements States {
    * trouble lasts, so the deadline keeps moving.
    */
   #requireCatchUp(nowMs: number): void {
-    const { config, health } = this.#context;
+    const { health } = this.#context;
+    const { config } = this.#replica;
     this.#mustCatchUp = true;
     // An impaired member may keep missing entries, so a read that has already begun proves nothing, and is discarded. The first
     // read after the start is always kept. So is a read that only waits for a leader, because it will cover all that the
@@ -248,7 +259,8 @@ export class StateKeeper implements States {
    * leader, because every election leaves them without one for a moment.
    */
   #readyPeers(): MemberId[] {
-    const { health, machine } = this.#context;
+    const { health } = this.#context;
+    const { machine } = this.#replica;
     return (machine.membership().voters as readonly MemberId[]).filter((peer) => {
       if (!health.isAnswering(peer)) return false;
       const state = this.of(peer);
@@ -264,7 +276,7 @@ export class StateKeeper implements States {
     const costOf = (peer: MemberId): number =>
       context.health.roundTripViaMs(peer) -
       (peer === this.#forwardingPeer ? FORWARDING_PEER_BONUS_MS : 0) -
-      (peer === context.leader() ? LEADER_BONUS_MS : 0);
+      (peer === context.replica.leader() ? LEADER_BONUS_MS : 0);
     return peers.toSorted((a, b) => costOf(a) - costOf(b))[0] ?? null;
   }
 
@@ -272,7 +284,8 @@ export class StateKeeper implements States {
    * Starts a linearizable read, and repeats it after a failure. If it succeeds without an impairment, the member has caught up.
    */
   #catchUp(): void {
-    const { health, loop, restartGate } = this.#context;
+    const { health, restartGate } = this.#context;
+    const { loop } = this.#replica;
     if (loop.reads.isStopped) return;
     const read = {};
     this.#pendingRead = read;

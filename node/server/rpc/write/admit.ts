@@ -1,45 +1,180 @@
 /**
- * Decides whether a put, a delete, or a transaction enters the log. Permissions are not checked here, because `Guard` does that
- * for all methods.
+ * Decides whether a client's write may enter the log, and encodes its entry. Every limit that rejects a write is here:
+ * - The size of the request, and of the values that it rewrites.
+ * - The space: the quota, the disk, and the limit of a prefix.
+ * - A cluster that follows another one takes no writes.
+ *
+ * This member may lag, so it catches up before it rejects a write for a prefix or for following.
  */
+import { totalmem } from "node:os";
 import { API_ERRORS, type ApiError } from "../../../../src/api/api-errors.ts";
-import type { RequestOp } from "../../../../src/api/gen/kv.ts";
-import { CommandField, type Write } from "../../../../src/state-machine/command.ts";
-import { followingError, linearize } from "../../../replica/consensus/propose.ts";
+import { decodeCommand } from "../../../../src/api/gen/command.ts";
+import {
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeTxnRequest,
+  type RequestOp,
+} from "../../../../src/api/gen/kv.ts";
+import { copyBytes } from "../../../../src/base/bytes.ts";
+import { QuorateError } from "../../../../src/base/errors.ts";
+import type { UnaryCall } from "../../../../src/grpc/service.ts";
+import {
+  CommandField,
+  commandName,
+  encodeCommand,
+  type Origin,
+  type Write,
+} from "../../../../src/state-machine/command.ts";
+import { keptValueBytesMax } from "../../../base/config/memory.ts";
+import { memoryLimitBytes } from "../../../base/runtime/process-limits.ts";
+import type { Principal } from "../access/principal.ts";
 import type { KvContext } from "../context.ts";
+import { fail, failWith } from "../../../replica/consensus/fail.ts";
+import { linearize } from "../../../replica/consensus/propose.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
+import { keptBytesOf } from "../../../replica/consensus/write-cost.ts";
 
 /** What a put is estimated to add to the database besides key and value, as in etcd. */
 const PUT_OVERHEAD_BYTES = 256;
 
-export type Verdict =
-  | { readonly kind: "rejected"; readonly error: ApiError; readonly lacksSpace: boolean }
-  | { readonly kind: "admitted" };
-
-const ADMITTED: Verdict = { kind: "admitted" };
-
-/**
- * Returns null if only `admitAfterCatchUp` can decide, because this member may lag:
- * - The write seems to exceed the limit of a prefix.
- * - This cluster seems to follow another one.
- */
-export function admitWrite(context: KvContext, write: Write): Verdict | null {
-  const bytes = writtenBytes(write);
-  const error = bytes > 0 ? context.spaceError(bytes) : null;
-  if (error !== null) return { kind: "rejected", error, lacksSpace: true };
-  const isCertain =
-    !context.prefixLimits.mayReject(write) &&
-    followingError(context, CommandField[write.kind]) === null;
-  return isCertain ? ADMITTED : null;
+/** A put, a delete, or a transaction. `write` is decoded from `message`, whose bytes are only borrowed. */
+interface WriteRequest {
+  readonly write: Write;
+  readonly message: Uint8Array;
+  readonly principal: Principal | null;
 }
 
-/** Catches up with the cluster, and decides what `admitWrite` has left open. `write` must not borrow received bytes. */
-export async function admitAfterCatchUp(context: KvContext, write: Write): Promise<Verdict> {
-  await linearize(context);
-  const exceedsLimit = await context.prefixLimits.rejects(write);
-  if (exceedsLimit) return { kind: "rejected", error: API_ERRORS.noSpace, lacksSpace: true };
-  const error = followingError(context, CommandField[write.kind]);
-  if (error !== null) return { kind: "rejected", error, lacksSpace: false };
-  return ADMITTED;
+/** The log entry of an admitted call. */
+export interface ClientEntry {
+  /** Lower 48 bits of the request ID. */
+  readonly sequence: number;
+  readonly data: Uint8Array;
+  /** The decoded request, for a write of keys. Valid only during `OnAdmitted`. */
+  readonly write: Write | null;
+}
+
+type OnAdmitted = (entry: ClientEntry) => void;
+
+/** Calls `onAdmitted`, or ends the call. */
+export function admitWrite(
+  context: KvContext,
+  call: UnaryCall,
+  request: WriteRequest,
+  onAdmitted: OnAdmitted,
+): void {
+  const { replica, prefixLimits, quota } = context;
+  const { write } = request;
+  const tooLarge = write.kind === "txn" ? keptValuesError(replica, write) : null;
+  if (tooLarge !== null) return failWith(call, tooLarge);
+  const bytes = writtenBytes(write);
+  if (bytes > 0 && quota.errorFor(bytes) !== null) return rejectForSpace(context, call, request);
+  const isCertain =
+    !prefixLimits.mayReject(write) && followingError(replica, CommandField[write.kind]) === null;
+  if (isCertain) return acceptWrite(context, call, request, onAdmitted);
+  admitAfterCatchUp(context, call, copyOf(request), onAdmitted).catch((error: unknown) =>
+    failWith(call, error),
+  );
+}
+
+async function admitAfterCatchUp(
+  context: KvContext,
+  call: UnaryCall,
+  request: WriteRequest,
+  onAdmitted: OnAdmitted,
+): Promise<void> {
+  const { replica, prefixLimits } = context;
+  await linearize(replica);
+  if (await prefixLimits.rejects(request.write)) return rejectForSpace(context, call, request);
+  const error = followingError(replica, CommandField[request.write.kind]);
+  if (error === null) acceptWrite(context, call, request, onAdmitted);
+  else fail(call, error);
+}
+
+function acceptWrite(
+  { replica, observers }: KvContext,
+  call: UnaryCall,
+  { write, message, principal }: WriteRequest,
+  onAdmitted: OnAdmitted,
+): void {
+  const entry = encodeEntry(replica, CommandField[write.kind], message, principal, write);
+  if (entry === null) return fail(call, API_ERRORS.requestTooLarge);
+  observers.emit("writeAdmitted", call, write, principal?.user);
+  onAdmitted(entry);
+}
+
+function rejectForSpace(
+  { observers }: KvContext,
+  call: UnaryCall,
+  { write, principal }: WriteRequest,
+): void {
+  observers.emit("writeOutOfSpace", call, write, principal?.user);
+  fail(call, API_ERRORS.noSpace);
+}
+
+/** Like `admitWrite`, for a command that writes no keys. `body` is its encoded request. */
+export function admitCommand(
+  replica: Replica,
+  call: UnaryCall,
+  field: CommandField,
+  body: Uint8Array,
+  user: Origin | null,
+  onAdmitted: OnAdmitted,
+): void {
+  const accept = (request: Uint8Array): void => {
+    const entry = encodeEntry(replica, field, request, user, null);
+    if (entry === null) return fail(call, API_ERRORS.requestTooLarge);
+    try {
+      // An entry that cannot be decoded would crash every member, and again at each start. Writes of keys are decoded already.
+      decodeCommand(entry.data);
+    } catch (error) {
+      return failWith(call, error);
+    }
+    onAdmitted(entry);
+  };
+  if (followingError(replica, field) === null) return accept(body);
+  const copy = copyBytes(body);
+  linearize(replica).then(
+    () => {
+      const error = followingError(replica, field);
+      if (error === null) accept(copy);
+      else fail(call, error);
+    },
+    (error: unknown) => failWith(call, error),
+  );
+}
+
+/** Returns null if the entry exceeds --max-request-bytes. */
+function encodeEntry(
+  { config, requestIds }: Replica,
+  field: CommandField,
+  body: Uint8Array,
+  user: Origin | null,
+  write: Write | null,
+): ClientEntry | null {
+  const sequence = requestIds.next();
+  const data = encodeCommand(requestIds.prefix, sequence, field, body, user);
+  return data.length > config.maxRequestBytes ? null : { sequence, data, write };
+}
+
+/** Returns the error for a command that a cluster rejects while it follows another one, or null. */
+function followingError({ machine: { following } }: Replica, field: CommandField): ApiError | null {
+  return following.isActive ? following.errorFor(commandName(field)) : null;
+}
+
+/**
+ * Rejects a transaction whose puts with `ignoreValue` would rewrite more than fits into the memory. Such a request is tiny, but
+ * every member must hold all these values to apply it.
+ */
+function keptValuesError({ config, machine }: Replica, write: Write): Error | null {
+  const bytes = keptBytesOf(machine, write, /* unknownBytes */ 0);
+  const allowedBytes = 2 * Math.max(config.storeBufferBytes, config.maxRequestBytes);
+  if (bytes <= allowedBytes) return null;
+  const bytesMax = Math.max(allowedBytes, keptValueBytesMax(memoryLimitBytes() ?? totalmem()));
+  if (bytes <= bytesMax) return null;
+  return new QuorateError(
+    "resourceExhausted",
+    `the puts with ignore_value would rewrite more than ${bytesMax} bytes: use several transactions, or raise the memory limit`,
+  );
 }
 
 /** Bytes that a put, or the larger branch of a transaction, would write; 0 if there is no put. */
@@ -54,4 +189,15 @@ function branchBytes(ops: readonly RequestOp[]): number {
   let bytes = 0;
   for (const { request } of ops) bytes += writtenBytes(request);
   return bytes;
+}
+
+function copyOf({ write: { kind }, message, principal }: WriteRequest): WriteRequest {
+  const copy = copyBytes(message);
+  return { write: decodeWrite(kind, copy), message: copy, principal };
+}
+
+function decodeWrite(kind: Write["kind"], message: Uint8Array): Write {
+  if (kind === "put") return { kind, value: decodePutRequest(message) };
+  if (kind === "txn") return { kind, value: decodeTxnRequest(message) };
+  return { kind, value: decodeDeleteRangeRequest(message) };
 }

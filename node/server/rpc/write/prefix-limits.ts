@@ -41,13 +41,13 @@ interface TrackedLimit extends PrefixLimit {
 }
 
 export class PrefixLimits {
-  readonly #context: Replica;
+  readonly #replica: Replica;
   #store: Store | null = null;
   #tracked: readonly TrackedLimit[] = [];
   #isStopped = false;
 
-  constructor(context: Replica) {
-    this.#context = context;
+  constructor(replica: Replica) {
+    this.#replica = replica;
   }
 
   get states(): readonly LimitState[] {
@@ -63,7 +63,7 @@ export class PrefixLimits {
    * store is replaced, and once a second.
    */
   tick(): void {
-    const { config, machine } = this.#context;
+    const { config, machine } = this.#replica;
     if (machine.store !== this.#store) {
       this.#store = machine.store;
       this.#tracked = config.prefixLimits.map((limit) => ({
@@ -88,7 +88,7 @@ export class PrefixLimits {
   mayReject(write: Write): boolean {
     if (write.kind === "deleteRange" || !this.#tracked.some(isReached)) return false;
     // A cluster that follows another, or was frozen for a takeover, rejects every write with an error that says where to write.
-    const { following, alarms } = this.#context.machine;
+    const { following, alarms } = this.#replica.machine;
     if (following.isActive || alarms.isFrozen) return false;
     return (write.kind === "put" ? [write.value] : allPuts(write.value)).some(this.#rejectsPut);
   }
@@ -104,13 +104,13 @@ export class PrefixLimits {
   }
 
   async #branchOf(request: TxnRequest): Promise<Branch> {
-    const { store, lessor } = this.#context.machine;
+    const { store, lessor } = this.#replica.machine;
     const executor = new Executor(store, lessor);
     const pin = store.pin(executor.currentPosition());
     try {
       return await runWithPauses(executor.loadBranch(request, pin), async (versions) => {
         if (versions.length === 0) await systemScheduler.turn();
-        if (this.#context.machine.store !== store) throw new StoreReplaced();
+        if (this.#replica.machine.store !== store) throw new StoreReplaced();
         return await store.records(versions);
       });
     } catch (error) {
@@ -125,7 +125,7 @@ export class PrefixLimits {
     const key = toKey(put.key);
     const isLimited = this.#tracked.some((each) => isReached(each) && key.startsWith(each.prefix));
     if (!isLimited || put.ignoreValue) return false;
-    const oldBytes = this.#context.machine.store.sizeOf(key);
+    const oldBytes = this.#replica.machine.store.sizeOf(key);
     // The key exists, but only the disk knows its size. The put is allowed without reading the size.
     if (oldBytes === null) return false;
     const isNewKey = oldBytes === 0;
@@ -152,7 +152,7 @@ export class PrefixLimits {
     limit.warnedAtMs = nowMs;
     const { prefix, limitBytes, size } = limit;
     const state = { prefix: shownPrefix(prefix), limitBytes, usedBytes: size.bytes };
-    this.#context.logger.warn({ ...state, ...fields }, message);
+    this.#replica.logger.warn({ ...state, ...fields }, message);
   }
 }
 

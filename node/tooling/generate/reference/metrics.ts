@@ -1,5 +1,5 @@
 /** Builds docs/reference/metrics.md, the list of every metric of a member, for `npm run generate`. */
-import { buildMetrics, type MetricsParts } from "../../../server/metrics/build.ts";
+import { buildMetrics } from "../../../server/metrics/build.ts";
 import type { Family } from "../../../../src/process/metrics.ts";
 import { code, GENERATED, page, prose, table } from "./markdown.ts";
 
@@ -46,7 +46,10 @@ export function metricRow({ name, type, help, labelNames }: Family): string[] {
 
 /** Returns all metrics of a member. No real member is needed, because the collectors read the member only during a scrape. */
 function families(): readonly Family[] {
-  return buildMetrics(anything() as MetricsParts).getMetricsAsArray() as unknown as Family[];
+  return buildMetrics(
+    anything() as never,
+    anything() as never,
+  ).getMetricsAsArray() as unknown as Family[];
 }
 
 /**

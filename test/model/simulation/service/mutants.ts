@@ -25,7 +25,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   "a member answers linearizable reads from its own state": {
     file: "node/server/rpc/handlers/kv.ts",
     find: "if (request.serializable)",
-    replace: "if (request.serializable || !context.isLeader())",
+    replace: "if (request.serializable || !context.replica.isLeader())",
     claim: "an answer is never older than an earlier one",
   },
   "a write is proposed again after its leader was lost": {
@@ -43,13 +43,13 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   "a member without a leader answers linearizable reads": {
     file: "node/server/rpc/handlers/kv.ts",
     find: "if (request.serializable)",
-    replace: "if (request.serializable || context.leader() === 0n)",
+    replace: "if (request.serializable || context.replica.leader() === 0n)",
     claim: "an answer is never older than an earlier one",
   },
   "a member that lags reports a lease gone": {
     file: "node/server/rpc/handlers/lease.ts",
     find: "let begun =",
-    replace: "if (!context.machine.lessor.has(id)) { await first; return 0; } let begun =",
+    replace: "if (!context.replica.machine.lessor.has(id)) { await first; return 0; } let begun =",
     claim: "a lease lives as long as promised",
   },
   "a watch resumes one revision late": {
@@ -98,7 +98,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a member answers once it has applied what it knows to be committed": {
     file: "node/replica/upkeep/restart-gate.ts",
-    find: "lastRun.mayBeBehind ? context.wal.lastIndex() : hardState.commit",
+    find: "lastRun.mayBeBehind ? context.replica.wal.lastIndex() : hardState.commit",
     replace: "hardState.commit",
     claim: "a member does not go back in time",
   },
@@ -129,7 +129,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a member that lags refuses writes after its cluster was promoted": {
     file: "node/server/rpc/write/admit.ts",
-    find: "await linearize(context);",
+    find: "await linearize(replica);",
     replace: "",
     claim: "one of two clusters takes writes",
     needs: ["standby"],
@@ -157,7 +157,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a switch looks for other freezes only before its own": {
     file: "node/server/follow/switch.ts",
-    find: "awaitOnlyFreeze(context, connection, id, limit),",
+    find: "awaitOnlyFreeze(replica, connection, id, limit),",
     replace: "",
     claim: "one of two clusters takes writes",
     needs: ["standby", "secondStandby"],
@@ -197,8 +197,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     claim: "an answer is never older than an earlier one",
   },
   "a member that lags refuses leases after its cluster was promoted": {
-    file: "node/replica/consensus/propose.ts",
-    find: "linearize(context).then(\n    () => {",
+    file: "node/server/rpc/write/admit.ts",
+    find: "linearize(replica).then(\n    () => {",
     replace: "Promise.resolve().then(\n    () => {",
     claim: "one of two clusters takes writes",
     needs: ["standby"],

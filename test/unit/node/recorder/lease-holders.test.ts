@@ -1,21 +1,24 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { ClientConnection } from "../../../../node/recorder/lease-holder.ts";
-import { LeaseHolders, type HoldersContext } from "../../../../node/recorder/lease-holders.ts";
+import { LeaseHolders } from "../../../../node/recorder/lease-holders.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import type { RequestId } from "../../../../src/state-machine/command.ts";
+import { fakeContext } from "../../../support/fake-context.ts";
 
 /** Alice revokes a lease, and Bob asks for the same before her entry is applied. */
 function revokeTwice() {
   const lease = { id: 7n, ttl: 60, keyCount: 1, keys: () => ["key"], holder: null };
-  const holders = new LeaseHolders({
-    identity: { memberId: 1n },
-    config: { electionMs: 1_000 },
-    logger: silentLogger,
-    events: { add: () => {}, list: () => [] },
-    requestIds: { hasIssued: () => true },
-    machine: { following: {}, lessor: { find: () => lease }, store: { revision: 1 } },
-  } as unknown as HoldersContext);
+  const holders = new LeaseHolders(
+    fakeContext({
+      identity: { memberId: 1n },
+      config: { electionMs: 1_000 },
+      logger: silentLogger,
+      events: { add: () => {}, list: () => [] },
+      requestIds: { hasIssued: () => true },
+      machine: { following: {}, lessor: { find: () => lease }, store: { revision: 1 } },
+    }),
+  );
   holders.onRevokeRequested(7n, new ClientConnection(1n, "10.0.0.1:1", ""), "alice");
   holders.onRevokeRequested(7n, new ClientConnection(1n, "10.0.0.2:2", ""), "bob");
   holders.onRevoking(7n, { user: "alice", authRevision: 1, own: false }, {} as RequestId);

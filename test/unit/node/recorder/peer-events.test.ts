@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { RecorderContext } from "../../../../node/recorder/context.ts";
 import { EventRecord } from "../../../../node/recorder/event-record.ts";
 import { PeerEvents } from "../../../../node/recorder/peer-events.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
+import { fakeContext } from "../../../support/fake-context.ts";
 
 /** Each character of `probes` is a second, in which the peer answers (+) or does not (-). */
 function episodesAfter(probes: string): { isOngoing: boolean; seconds: number }[] {
@@ -14,8 +14,8 @@ function episodesAfter(probes: string): { isOngoing: boolean; seconds: number }[
   const link = { peer: 2n, roundTrips, wasEverConnected: true, refusal: "", connectError: "" };
   const machine = { members: { get: () => null, isRemoved: () => false } };
   const raftStatus = () => ({ lastIndex: 0, progress: [] });
-  const context = { events, machine, raftStatus, links: { all: () => [link] } };
-  const peers = new PeerEvents(context as unknown as RecorderContext);
+  const context = fakeContext({ events, machine, raftStatus, links: { all: () => [link] } });
+  const peers = new PeerEvents(context);
   for (const probe of probes) {
     nowMs += 1000;
     if (probe === "+") roundTrips.count++;

@@ -14,10 +14,11 @@ import type { UnaryCall } from "../../../../../src/grpc/service.ts";
 import { EVENTS_PER_ITERATION } from "../../../../recorder/event-file.ts";
 import { systemScheduler } from "../../../../base/runtime/scheduler.ts";
 import { findSetAside } from "../../../../replica/storage/set-aside.ts";
-import type { ReportContext } from "../../context.ts";
 import { headerOf } from "../../headers.ts";
 import type { Principal } from "../../access/principal.ts";
 import { answerInSlot } from "../reply-slots.ts";
+import type { ReportContext } from "./context.ts";
+import type { Replica } from "../../../../replica/consensus/replica.ts";
 
 /** What any user may see. A new field is only for root until it is listed here. */
 const PUBLIC_FIELDS = [
@@ -51,11 +52,13 @@ export function list(
   principal: Principal | null,
 ): void {
   const request = decodeEventsRequest(message);
-  answerInSlot(context, call, () => answer(context, call, request, !maySeeAll(context, principal)));
+  answerInSlot(context, call, () =>
+    answer(context, call, request, !maySeeAll(context.replica, principal)),
+  );
 }
 
 /** Whether the caller has the role root, or authentication is off, in which case `principal` is null. */
-function maySeeAll({ machine }: ReportContext, principal: Principal | null): boolean {
+function maySeeAll({ machine }: Replica, principal: Principal | null): boolean {
   if (principal === null) return true;
   const error = machine.authorizer.checkRoot(principal);
   return error === null;
@@ -67,9 +70,9 @@ async function answer(
   { sinceUnixMs, kinds, limit, vitalsOnly }: EventsRequest,
   isRedacted: boolean,
 ): Promise<void> {
-  const { events, recorder } = context;
+  const { replica, events, recorder } = context;
   await events.load();
-  const setAside = vitalsOnly || isRedacted ? null : await findSetAside(context.dataDir);
+  const setAside = vitalsOnly || isRedacted ? null : await findSetAside(replica.dataDir);
   // Include what the recorder would otherwise record only at its next tick.
   recorder.flush();
   const found = vitalsOnly ? [] : events.list({ sinceUnixMs, kinds });
@@ -84,7 +87,7 @@ async function answer(
   }
   const vitals = recorder.vitals(setAside);
   const otherFields = encode({
-    header: headerOf(context, context.machine.store.revision),
+    header: headerOf(replica, replica.machine.store.revision),
     more: newest.length < found.length,
     isRedacted,
     oldestUnixMs: events.oldestUnixMs,

@@ -18,11 +18,11 @@ import { NO_MEMBER } from "../../../../../src/raft/types.ts";
 import { fail } from "../../../../replica/consensus/fail.ts";
 import { corruptError, linearize } from "../../../../replica/consensus/propose.ts";
 import { authorOfChange } from "../../../../recorder/change-author.ts";
-import type { LogContext } from "../../context.ts";
 import { headerOf } from "../../headers.ts";
 import { authRevisionError } from "../../access/principal.ts";
 import type { Unary } from "../../row.ts";
 import { answerInSlot } from "../reply-slots.ts";
+import type { ReportContext } from "./context.ts";
 
 const CHANGES_MAX = 100;
 /** A response gets no further values once their total size exceeds this. */
@@ -32,12 +32,12 @@ const QUORUM_WAIT_MS = 1_000;
 const UNKNOWN_TIME = 0;
 
 /** Lists the changes of one key, the newest first. */
-export const list: Unary = (context, call, message, principal) => {
+export const list: Unary<ReportContext> = (context, call, message, principal) => {
   const request = decodeHistoryRequest(copyBytes(message));
   const answer = async (isStale: boolean): Promise<void> => {
     const response = await respond(context, request, isStale);
     // While the rows were read, the data may have been found corrupt, or users and roles may have changed.
-    const error = corruptError(context) ?? authRevisionError(context, principal);
+    const error = corruptError(context.replica) ?? authRevisionError(context.replica, principal);
     if (error === null) call.reply(encodeHistoryResponse(response));
     else fail(call, error);
   };
@@ -53,11 +53,11 @@ export const list: Unary = (context, call, message, principal) => {
 };
 
 /** Tries to catch up, and resolves with whether this member now has every write that was acknowledged before the call. */
-function catchUp(context: LogContext): Promise<boolean> {
+function catchUp(context: ReportContext): Promise<boolean> {
   return new Promise((resolve) => {
-    if (context.leader() === NO_MEMBER) return resolve(false);
+    if (context.replica.leader() === NO_MEMBER) return resolve(false);
     const timer = setTimeout(() => resolve(false), QUORUM_WAIT_MS);
-    void linearize(context)
+    void linearize(context.replica)
       .then(
         () => resolve(true),
         () => resolve(false),
@@ -67,12 +67,12 @@ function catchUp(context: LogContext): Promise<boolean> {
 }
 
 async function respond(
-  context: LogContext,
+  context: ReportContext,
   request: HistoryRequest,
   isStale: boolean,
 ): Promise<HistoryResponse> {
-  const { store } = context.machine;
-  const header = headerOf(context, store.revision);
+  const { store } = context.replica.machine;
+  const header = headerOf(context.replica, store.revision);
   const compactRevision = Math.max(0, store.compactRevision);
   const { rows, more } = await readRows(store, request);
   const changes = rows.map((kv) => withAuthorAndTime(context, kv));
@@ -113,7 +113,10 @@ async function readRows(
  * - `earliestUnixMs` is normally `MARK_DELAY_MS_MAX` before that. If `next` is late, as after the member was down, it is the time
  *   of `previous`. It is `UNKNOWN_TIME` if there is no lower bound.
  */
-function withAuthorAndTime({ machine, logTimes, authors }: LogContext, kv: KeyValue): KeyChange {
+function withAuthorAndTime(
+  { replica: { machine }, logTimes, authors }: ReportContext,
+  kv: KeyValue,
+): KeyChange {
   const { appliedIndex: index, store, following } = machine;
   const author = authorOfChange(authors.find(kv.modRevision), kv);
   const now = { index, revision: store.revision, unixMs: Date.now() };

@@ -31,11 +31,11 @@ import { type KeptEnd, matcherOf } from "../../../../recorder/ended-leases.ts";
 import { holderOf } from "../../../../recorder/lease-holder.ts";
 import { leaseInfoOf } from "../../../../recorder/lease-holders.ts";
 import { systemScheduler } from "../../../../base/runtime/scheduler.ts";
-import type { ReportContext } from "../../context.ts";
 import { authRevisionError } from "../../access/principal.ts";
 import type { Unary } from "../../row.ts";
 import { answerInSlot } from "../reply-slots.ts";
 import { clientOfWatcher, mayWatch } from "../watch.ts";
+import type { ReportContext } from "./context.ts";
 
 const LISTED_MAX = 5_000;
 /** How many leases, keys, or watchers one slice visits. That is a few milliseconds of work at most. */
@@ -58,7 +58,9 @@ class Listing {
     this.context = context;
     this.limit = Math.min(limit || LISTED_MAX, LISTED_MAX);
     const grants =
-      user === null ? null : (context.machine.auth.grantsOf(user) ?? mergeGrants(false, []));
+      user === null
+        ? null
+        : (context.replica.machine.auth.grantsOf(user) ?? mergeGrants(false, []));
     this.grants = grants?.root === true ? null : grants;
     this.#user = user;
     this.#call = call;
@@ -130,29 +132,29 @@ class Shortlist<Item> {
 function handlerOf<Request extends { readonly limit: number }, Response>(
   { decodeRequest, encodeResponse }: MethodSpec<Request, Response>,
   list: (listing: Listing, request: Request) => Promise<Response>,
-): Unary {
+): Unary<ReportContext> {
   return (context, call, message, principal) => {
     const request = decodeRequest(copyBytes(message));
     answerInSlot(context, call, async () => {
       const listing = new Listing(context, call, principal?.user ?? null, request.limit);
       const response = await list(listing, request);
-      const error = authRevisionError(context, principal);
+      const error = authRevisionError(context.replica, principal);
       if (error !== null) throw toError(error);
       call.reply(encodeResponse(response));
     });
   };
 }
 
-export const listLeases: Unary = handlerOf(Holders.listLeases, findLeases);
-export const listEndedLeases: Unary = handlerOf(Holders.listEndedLeases, findEnds);
-export const listLocks: Unary = handlerOf(Holders.listLocks, findLocks);
-export const listWatchers: Unary = handlerOf(Holders.listWatchers, findWatchers);
+export const listLeases: Unary<ReportContext> = handlerOf(Holders.listLeases, findLeases);
+export const listEndedLeases: Unary<ReportContext> = handlerOf(Holders.listEndedLeases, findEnds);
+export const listLocks: Unary<ReportContext> = handlerOf(Holders.listLocks, findLocks);
+export const listWatchers: Unary<ReportContext> = handlerOf(Holders.listWatchers, findWatchers);
 
 async function findLeases(
   listing: Listing,
   { ids, revisions }: HeldLeasesRequest,
 ): Promise<HeldLeasesResponse> {
-  const { lessor } = listing.context.machine;
+  const { lessor } = listing.context.replica.machine;
   const requested = ids.slice(0, LISTED_MAX).flatMap((id) => lessor.find(id) ?? []);
   const found = new Shortlist<LeaseView>(listing.limit);
   for (const lease of ids.length === 0 ? lessor.all() : requested) {
@@ -177,7 +179,10 @@ async function findLeases(
 }
 
 /** Returns when the revision was written, or 0 if the member does not know that to within a few seconds. */
-function timeOfRevision({ logTimes, machine }: ReportContext, revision: number): number {
+function timeOfRevision(
+  { replica: { machine }, logTimes }: ReportContext,
+  revision: number,
+): number {
   const now = { index: machine.appliedIndex, revision: machine.store.revision, unixMs: Date.now() };
   const { previous, next } = logTimes.marksAround(revision, now);
   // The revision was written between these two marks. The time of `next` is close to it unless that mark was recorded late.
@@ -265,7 +270,7 @@ async function findLocks(listing: Listing, request: LockNamesRequest): Promise<L
     more ||= first.length < names.size;
     return first;
   };
-  for (const lease of listing.context.machine.lessor.all()) {
+  for (const lease of listing.context.replica.machine.lessor.all()) {
     if (listing.visitEndsSlice()) await listing.pause();
     for (const key of lease.keys()) {
       if (listing.visitEndsSlice()) await listing.pause();
@@ -280,7 +285,8 @@ async function findLocks(listing: Listing, request: LockNamesRequest): Promise<L
 }
 
 async function findWatchers(listing: Listing): Promise<WatchersResponse> {
-  const { watch, identity } = listing.context;
+  const { watch } = listing.context;
+  const { identity } = listing.context.replica;
   const found = new Shortlist<Watcher>(listing.limit);
   for (const stream of watch.streams) {
     if (listing.visitEndsSlice()) await listing.pause();

@@ -30,11 +30,12 @@ import { fail, failWith } from "../../../../replica/consensus/fail.ts";
 import { type Forecast, soonest } from "../../../../recorder/quota-forecast.ts";
 import type { WantedRows } from "../../../../recorder/usage.ts";
 import { systemScheduler } from "../../../../base/runtime/scheduler.ts";
-import type { MaintenanceContext } from "../../context.ts";
 import { headerOf } from "../../headers.ts";
 import { authRevisionError, type Principal } from "../../access/principal.ts";
 import type { Unary } from "../../row.ts";
 import { answerInSlot } from "../reply-slots.ts";
+import type { ReportContext } from "./context.ts";
+import type { Replica } from "../../../../replica/consensus/replica.ts";
 
 /** If a call's own count takes longer than this, the call is answered from the member's last periodic count, where possible. */
 const OWN_COUNT_TIMEOUT_MS = 1_200;
@@ -59,7 +60,7 @@ function checkUsage({ prefix, by, depth, limit }: UsageRequest): ApiError | null
 }
 
 /** Handles a request for a count. */
-export const count: Unary = (context, call, message, principal) => {
+export const count: Unary<ReportContext> = (context, call, message, principal) => {
   const request = decodeUsageRequest(message);
   const error = checkUsage(request);
   if (error !== null) fail(call, error);
@@ -77,18 +78,19 @@ export const count: Unary = (context, call, message, principal) => {
  *
  * `fullInMs` is -1 if there is no forecast that the user may see.
  */
-export const listWriters: Unary = (context, call, _message, principal) => {
+export const listWriters: Unary<ReportContext> = (context, call, _message, principal) => {
   answerInSlot(context, call, () => replyWithWriters(context, call, principal));
 };
 
 function replyWithWriters(
-  context: MaintenanceContext,
+  context: ReportContext,
   call: UnaryCall,
   principal: Principal | null,
 ): void {
-  const { writers, usage, machine } = context;
+  const { replica, writers, usage } = context;
+  const { machine } = replica;
   const isRoot = principal === null || machine.auth.grantsOf(principal.user)?.root === true;
-  const seesAllKeys = mayReadAllKeys(context, principal);
+  const seesAllKeys = mayReadAllKeys(replica, principal);
   // Returns the writer in full, without its identity (`isOthers`), or not at all.
   const visiblePart = (one: WriterCount): WriterCount[] => {
     if (isRoot || one.user === principal.user) return [one];
@@ -96,7 +98,7 @@ function replyWithWriters(
   };
   call.reply(
     encodeWritersResponse({
-      header: headerOf(context, machine.store.revision),
+      header: headerOf(replica, machine.store.revision),
       writers: writers.counts().flatMap(visiblePart),
       windowMs: Math.round(performance.now() - writers.sinceMs),
       isPartial: !isRoot,
@@ -118,20 +120,21 @@ export function cancel(call: ServerCall): void {
  * - `earlierCount` is an older periodic count, by default from about a day ago. Growth is measured against it.
  */
 async function replyWithCount(
-  context: MaintenanceContext,
+  context: ReportContext,
   call: UnaryCall,
   request: UsageRequest,
   principal: Principal | null,
 ): Promise<void> {
-  const { usage, config } = context;
+  const { replica, usage } = context;
+  const { config } = replica;
   const { by, depth, limit, sinceUnixMs } = request;
   const prefix = toKey(request.prefix);
-  const readable = readableKeys(context, principal, prefix);
+  const readable = readableKeys(replica, principal, prefix);
   if (readable.ranges.length === 0) {
     fail(call, API_ERRORS.permissionDenied);
     return;
   }
-  const seesAllKeys = mayReadAllKeys(context, principal);
+  const seesAllKeys = mayReadAllKeys(replica, principal);
   const abort = new AbortController();
   call.context = abort;
   const savedCounts = await usage.load();
@@ -148,7 +151,7 @@ async function replyWithCount(
     abort.signal,
   );
   // Users or roles may have changed during the count, and `readable` would then be out of date.
-  const error = authRevisionError(context, principal);
+  const error = authRevisionError(replica, principal);
   if (error !== null) {
     fail(call, error);
     return;
@@ -160,19 +163,19 @@ async function replyWithCount(
   // The forecast says when the quota will be reached. It is the sooner of two: one from the latest rate of growth, and the trend
   // since `earlierCount`. The quota applies to all keys, so a request with a prefix takes the trend from the last periodic count.
   const countOfAllKeys = prefix === "" ? currentCount : usage.last;
-  const trend = trendOf(context, countOfAllKeys, earlierCount);
+  const trend = trendOf(replica, countOfAllKeys, earlierCount);
   const forecast = seesAllKeys ? soonest([usage.forecast, trend]) : null;
   call.reply(
     encodeUsageResponse({
-      header: headerOf(context, context.machine.store.revision),
+      header: headerOf(replica, replica.machine.store.revision),
       // `compare` adds each group's earlier size to its row.
       count: usage.compare(currentCount, prefix, earlierCount),
       ageMs: Math.max(0, Date.now() - currentCount.unixMs),
       isPartial: readable.isPartial,
       earlierUnixMs: earlierCount?.unixMs ?? 0,
-      dbBytes: context.dbSize(),
+      dbBytes: replica.space.bytes,
       quotaBytes: Number.isFinite(config.quotaBytes) ? config.quotaBytes : -1,
-      quotaUsedBytes: context.space.quotaUsedBytes,
+      quotaUsedBytes: replica.space.quotaUsedBytes,
       fullInMs: forecast?.fullInMs ?? -1,
       growthMs: forecast?.growthMs ?? 0,
       limits: readableLimits(context, principal),
@@ -186,28 +189,21 @@ interface ReadableKeys {
   readonly isPartial: boolean;
 }
 
-function readableKeys(
-  context: MaintenanceContext,
-  principal: Principal | null,
-  prefix: Key,
-): ReadableKeys {
+function readableKeys(replica: Replica, principal: Principal | null, prefix: Key): ReadableKeys {
   const all: Interval = { from: (prefix || "\0") as Key, end: prefixEnd(prefix) };
-  const grants = principal && context.machine.auth.grantsOf(principal.user);
+  const grants = principal && replica.machine.auth.grantsOf(principal.user);
   if (principal === null || grants?.root === true || grants?.read.covers(all) === true)
     return { ranges: [all], isPartial: false };
   return { ranges: grants?.read.within(all) ?? [], isPartial: true };
 }
 
-function mayReadAllKeys(context: MaintenanceContext, principal: Principal | null): boolean {
-  return !readableKeys(context, principal, "" as Key).isPartial;
+function mayReadAllKeys(replica: Replica, principal: Principal | null): boolean {
+  return !readableKeys(replica, principal, "" as Key).isPartial;
 }
 
-function readableLimits(
-  context: MaintenanceContext,
-  principal: Principal | null,
-): PrefixLimitState[] {
+function readableLimits(context: ReportContext, principal: Principal | null): PrefixLimitState[] {
   return context.prefixLimits.states
-    .filter(({ prefix }) => !readableKeys(context, principal, prefix).isPartial)
+    .filter(({ prefix }) => !readableKeys(context.replica, principal, prefix).isPartial)
     .map(({ prefix, limitBytes, usedBytes }) => ({
       prefix: fromKey(prefix),
       limitBytes,
@@ -227,7 +223,7 @@ interface CountRequest extends Pick<UsageRequest, "wait" | "maxAgeMs"> {
  * Unless the request says `wait`, it is also used if too many calls are counting, or if counting takes too long.
  */
 async function countOrUsePeriodic(
-  { usage }: MaintenanceContext,
+  { usage }: ReportContext,
   { wantedRows, periodicCount, wait, maxAgeMs }: CountRequest,
   { ranges }: ReadableKeys,
   signal: AbortSignal,
@@ -269,13 +265,13 @@ async function countOrUsePeriodic(
  * if one of them is missing, if the store has not grown, or if the counts are too close together.
  */
 function trendOf(
-  context: MaintenanceContext,
+  replica: Replica,
   later: UsageCount | null,
   earlier: UsageCount | null,
 ): Forecast | null {
   if (earlier === null || later === null) return null;
   const grewBytes = bytesOf(later.total ?? usageGroup()) - bytesOf(earlier.total ?? usageGroup());
-  const leftBytes = Math.max(0, context.space.roomBytes);
+  const leftBytes = Math.max(0, replica.space.roomBytes);
   const growthMs = later.unixMs - earlier.unixMs;
   const fullInMs = Math.round((leftBytes / grewBytes) * growthMs);
   const isTrend = growthMs >= TREND_MS_MIN && grewBytes > 0 && Number.isSafeInteger(fullInMs);

@@ -27,21 +27,24 @@ export async function serve(options: ServeOptions): Promise<Running> {
     integrity: { ...integrity, compareMs: Math.min(integrity.compareMs, COMPARE_MS) },
   };
   const running = await serveMember({ ...options, config });
-  const { member } = running;
-  machine.log(`runs as member ${member.identity.memberId}`);
+  const { contexts, replica, services, upkeep } = running.member;
+  machine.log(`runs as member ${replica.identity.memberId}`);
   // `Status` tells a client the same, but not for every moment.
-  const knowsLeader = (): boolean => member.leader() !== 0n;
-  machine.process.onServing?.(member.identity.memberId, knowsLeader);
+  const knowsLeader = (): boolean => replica.leader() !== 0n;
+  machine.process.onServing?.(replica.identity.memberId, knowsLeader);
   const onError = (error: unknown): void => options.onFatal(error);
   const answer = (urls: Config["listenClientUrls"], router: Router): void => {
     const calls = new LocalCalls({ router, observer: null, onError });
     for (const { port } of urls) serveCalls(machine, Number(port), calls);
   };
-  const clients = buildRouter(member, new StreamWatchdog(), onError, new HealthService());
-  answer(config.listenClientUrls, clients);
-  answer(
-    config.listenPeerUrls,
-    buildPeerRouter(member, member.snapshots.inbox, member.integrity, clients),
+  const clients = buildRouter(
+    contexts,
+    services.routing,
+    new StreamWatchdog(),
+    onError,
+    new HealthService(),
   );
+  answer(config.listenClientUrls, clients);
+  answer(config.listenPeerUrls, buildPeerRouter(contexts, upkeep.snapshots.inbox, clients));
   return running;
 }

@@ -27,25 +27,27 @@ function follower(t: TestContext) {
       sent.push(decodePeerMessages(bytes).health ?? assert.fail("no report"));
     return { peer, isActive: true, isGone: false, bytesSent: 0, sendNews };
   });
-  const monitor = new HealthMonitor({
-    config: { electionMs: 1_000, heartbeatMs: HEARTBEAT_MS, avoidImpaired: true },
-    identity: { memberId: SELF },
-    dataDir: { identityPath: import.meta.filename },
-    links: { all: () => links },
-    machine: {
-      membership: () => ({ voters: [SELF, LEADER, OTHER] }),
-      alarms: { isCorrupt: () => false },
-    },
-    stats: new MemberStats(),
-    loop: { applyLagMs: () => 0, proposals: new Proposals(1, 1) },
-    wal: { writeBeganMs: null },
-    logger: { warn: () => {}, info: () => {} },
-    leader: () => leader,
-    isLeader: () => leader === SELF,
-    raftStatus: () => ({ role: "leader", progress: [] }),
-    isLearner: () => false,
-    states: { own: "serving", of: () => "serving" },
-  } as unknown as ConstructorParameters<typeof HealthMonitor>[0]);
+  const monitor = new HealthMonitor(
+    {
+      config: { electionMs: 1_000, heartbeatMs: HEARTBEAT_MS, avoidImpaired: true },
+      identity: { memberId: SELF },
+      dataDir: { identityPath: import.meta.filename },
+      links: { all: () => links },
+      machine: {
+        membership: () => ({ voters: [SELF, LEADER, OTHER] }),
+        alarms: { isCorrupt: () => false },
+      },
+      stats: new MemberStats(),
+      loop: { applyLagMs: () => 0, proposals: new Proposals(1, 1) },
+      wal: { writeBeganMs: null },
+      logger: { warn: () => {}, info: () => {} },
+      leader: () => leader,
+      isLeader: () => leader === SELF,
+      raftStatus: () => ({ role: "leader", progress: [] }),
+      isLearner: () => false,
+    } as never,
+    () => ({ own: "serving", of: () => "serving" }) as never,
+  );
   t.after(() => monitor.stop());
   const pass = (ms: number) => (nowMs += ms);
   const tick = (afterMs = HEARTBEAT_MS, lateMs = 0) => monitor.tick(pass(afterMs), lateMs, 0);

@@ -8,6 +8,7 @@ import {
 } from "../../../../../node/replica/integrity/comparison-schedule.ts";
 import { HashCheck } from "../../../../../node/replica/integrity/hash-check.ts";
 import { silentLogger } from "../../../../../src/base/ports.ts";
+import { fakeContext } from "../../../../support/fake-context.ts";
 
 const DAY_S = 86_400;
 
@@ -79,7 +80,7 @@ describe("a comparison", () => {
     const own = { hash: 5, revision: 7, compactRevision: 3, applied: 20 };
     const peerOf = (id: bigint) => ({ ...own, ...peers[Number(id) - 2] });
     const members = [own, ...peers].map((_, at) => ({ id: BigInt(at + 1) }));
-    const context = {
+    const context = fakeContext({
       diskIdentity: { isApart: () => false },
       identity: { memberId: 1n },
       logger: silentLogger,
@@ -104,11 +105,8 @@ describe("a comparison", () => {
           };
         },
       },
-    };
-    const { difference, isConfirmed } = await new HashCheck(
-      context as never,
-      assert.ifError,
-    ).newest();
+    });
+    const { difference, isConfirmed } = await new HashCheck(context, assert.ifError).newest();
     return difference?.verdict ?? (isConfirmed ? "confirmed" : "undecided");
   }
   const outvotes = (id: bigint) => ({ kind: "minority", divergent: [id] });

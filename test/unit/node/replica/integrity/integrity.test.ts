@@ -38,6 +38,7 @@ import {
   writeRebuildRequest,
 } from "../../../../../node/replica/storage/rebuild-request.ts";
 import { savePeers, readPeers } from "../../../../../node/replica/storage/peers-file.ts";
+import { fakeContext } from "../../../../support/fake-context.ts";
 
 const id = (value: bigint): MemberId => value as MemberId;
 const [one, two, three, four, five] = [id(1n), id(2n), id(3n), id(4n), id(5n)];
@@ -171,6 +172,7 @@ describe("a damaged member whose disk is full", () => {
       raftStatus: () => ({ role: "follower" }),
       dataDir: dir,
       fence: { raise: () => {} },
+      states: () => ({}),
       errors,
     };
   }
@@ -185,7 +187,11 @@ describe("a damaged member whose disk is full", () => {
   it("stops serving a history that differs from that of the majority", async () => {
     using place = scratch();
     const { promise, resolve } = Promise.withResolvers<unknown>();
-    new Integrity(member(place.dir) as never, false, resolve).onDivergent("other hash", [one], 0n);
+    new Integrity(fakeContext(member(place.dir)), false, resolve).onDivergent(
+      "other hash",
+      [one],
+      0n,
+    );
     assert.equal(findDamageIn(await promise)?.reason, "other hash");
   });
 });
@@ -203,7 +209,7 @@ describe("members that find a damaged log at the same moment", () => {
       if (members.get(peer)?.isLeaving === true) throw new QuorateError("unavailable", "unhealthy");
     };
     for (const memberId of damaged) {
-      const context = {
+      const context = fakeContext({
         config: config({}),
         logger: silentLogger,
         identity: { memberId },
@@ -211,9 +217,9 @@ describe("members that find a damaged log at the same moment", () => {
         links: { activeSinceMs: () => 0 },
         peers: { describe: ask },
         raftStatus: () => ({ membership: { voters } }),
-        states: { of: () => "serving" },
-      };
-      members.set(memberId, new Integrity(context as never, false, () => stopped.add(memberId)));
+        states: () => ({ of: () => "serving" }),
+      });
+      members.set(memberId, new Integrity(context, false, () => stopped.add(memberId)));
     }
     await Promise.all([...members.values()].map(({ scrub }) => scrub.run()));
     for (const [member, { isLeaving }] of members) assert.ok(stopped.has(member) || !isLeaving);

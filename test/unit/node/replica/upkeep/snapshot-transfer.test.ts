@@ -7,7 +7,6 @@ import { it } from "node:test";
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { CatchUps } from "../../../../../node/replica/consensus/catch-ups.ts";
 import { SnapshotTransfer } from "../../../../../node/replica/upkeep/snapshot-transfer.ts";
-import type { SnapshotTransferContext } from "../../../../../node/replica/upkeep/snapshot-transfer.ts";
 import { MemberStats } from "../../../../../node/base/stats/stats.ts";
 import { makeHandshake } from "../../../../../node/replica/peer/handshake.ts";
 import type { Identity } from "../../../../../node/replica/storage/data-dir.ts";
@@ -15,6 +14,7 @@ import { handshake, snapshotHeader } from "../../../../../src/api/gen/peer.ts";
 import { silentLogger } from "../../../../../src/base/ports.ts";
 import type { SnapshotMessage } from "../../../../../src/raft/message.ts";
 import { MemoryBackend } from "../../../../support/memory-backend.ts";
+import { fakeContext } from "../../../../support/fake-context.ts";
 
 const PEER = 2n;
 
@@ -22,7 +22,7 @@ it("the log keeps the entry at which Raft continues after a snapshot, although t
   const sealed = { appliedIndex: 140, term: 1, view: new MemoryBackend().view() };
   const raftStatus = () => ({ progress: [{ id: PEER, match: 7 }], commit: 150 });
   const catchUps = new CatchUps({ raftStatus, dataDir: { space: { fits: () => true } } });
-  const context = {
+  const context = fakeContext({
     identity: { clusterId: 1n, memberId: 1n, idSeed: 1n },
     logger: silentLogger,
     stats: new MemberStats(),
@@ -31,7 +31,7 @@ it("the log keeps the entry at which Raft continues after a snapshot, although t
     catchUps,
     fence: { isRaised: false },
     loop: { onSnapshotEnded: () => {} },
-  } as unknown as SnapshotTransferContext;
+  });
   const transfer = new SnapshotTransfer(context, () => new Promise(() => {}));
   test.after(() => transfer.close());
   transfer.send({ to: PEER, term: 1, position: { index: 100 } } as SnapshotMessage);
@@ -41,14 +41,16 @@ it("the log keeps the entry at which Raft continues after a snapshot, although t
 
 it("Raft gets no snapshot whose sender was found to have another history during the transfer", async (test) => {
   const close = test.mock.fn();
-  const transfer = new SnapshotTransfer({
-    identity: { memberId: 1n },
-    diskIdentity: { isApart: (peer: bigint) => peer === PEER },
-    dataDir: { prepareStore: () => {} },
-    machine: { members: { list: () => [] } },
-    openMachine: async () => ({ buffer: {}, membership: () => ({}), close }),
-    loop: { receive: () => assert.fail("Raft has received the snapshot") },
-  } as unknown as SnapshotTransferContext);
+  const transfer = new SnapshotTransfer(
+    fakeContext({
+      identity: { memberId: 1n },
+      diskIdentity: { isApart: (peer: bigint) => peer === PEER },
+      dataDir: { prepareStore: () => {} },
+      machine: { members: { list: () => [] } },
+      openMachine: async () => ({ buffer: {}, membership: () => ({}), close }),
+      loop: { receive: () => assert.fail("Raft has received the snapshot") },
+    }),
+  );
   const header = snapshotHeader({ handshake: handshake({ from: PEER }) });
   await assert.rejects(transfer.complete(header, "", new MemoryBackend()), /does not follow/);
   assert.equal(close.mock.callCount(), 1);
@@ -58,19 +60,21 @@ it("Raft answers a leader whose snapshot is rejected because the member has rebu
   const identity = { clusterId: 1n, memberId: 1n, idSeed: 1n } as Identity;
   const receive = test.mock.fn();
   const members = { isRemoved: () => false };
-  const transfer = new SnapshotTransfer({
-    identity,
-    diskIdentity: { accepts: () => true },
-    dataDir: { space: { size: { free: Infinity } } },
-    machine: {
-      appliedIndex: 91,
-      appliedTerm: 3,
-      buffer: { liveBytes: 1 },
-      members,
-      membership: () => ({}),
-    },
-    loop: { softState: { term: 3 }, receive },
-  } as unknown as SnapshotTransferContext);
+  const transfer = new SnapshotTransfer(
+    fakeContext({
+      identity,
+      diskIdentity: { accepts: () => true },
+      dataDir: { space: { size: { free: Infinity } } },
+      machine: {
+        appliedIndex: 91,
+        appliedTerm: 3,
+        buffer: { liveBytes: 1 },
+        members,
+        membership: () => ({}),
+      },
+      loop: { softState: { term: 3 }, receive },
+    }),
+  );
   const leader = makeHandshake({ ...identity, memberId: PEER } as Identity, identity.memberId);
   const offer = (index: number, term = 3) =>
     transfer.refusal(
@@ -94,14 +98,16 @@ it("a transfer that has taken most of the free space continues beside a store th
   test.after(() => rmSync(member, { recursive: true }));
   mkdirSync(join(member, "kept-store.1"));
   const identity = { clusterId: 1n, memberId: 1n, idSeed: 1n } as Identity;
-  const transfer = new SnapshotTransfer({
-    identity,
-    diskIdentity: { accepts: () => true },
-    dataDir: { member, space: { size: { free: 900 } } },
-    stats: new MemberStats(),
-    machine: { appliedIndex: 1, members: { isRemoved: () => false } },
-    loop: { softState: { term: 3 } },
-  } as unknown as SnapshotTransferContext);
+  const transfer = new SnapshotTransfer(
+    fakeContext({
+      identity,
+      diskIdentity: { accepts: () => true },
+      dataDir: { member, space: { size: { free: 900 } } },
+      stats: new MemberStats(),
+      machine: { appliedIndex: 1, members: { isRemoved: () => false } },
+      loop: { softState: { term: 3 } },
+    }),
+  );
   const header = snapshotHeader({
     handshake: makeHandshake({ ...identity, memberId: PEER } as Identity, identity.memberId),
     term: 3,

@@ -13,7 +13,7 @@ let member: AuthMember;
 before(async () => {
   member = await AuthMember.start(["--unsafe-no-fsync"]);
   await member.enableWithUsers();
-  const { versions } = member.running.member.machine;
+  const { versions } = member.running.member.replica.machine;
   await until("the cluster version is 3.7", 10_000, () => versions.uses37Rules);
 });
 after(() => member.stop());

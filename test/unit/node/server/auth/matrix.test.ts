@@ -72,7 +72,7 @@ after(() => member.stop());
 
 /** Restores the initial state: the lease has its key, the election its leader, and authentication is on. */
 async function reset(): Promise<void> {
-  if (!member.running.member.machine.auth.enabled) {
+  if (!member.running.member.replica.machine.auth.enabled) {
     await member.ask(ANONYMOUS, Auth.authEnable, {});
     tokens.clear();
   }

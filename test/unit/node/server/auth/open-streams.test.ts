@@ -56,6 +56,7 @@ import {
   onPrefix,
   ROOT_PASSWORD,
 } from "../../../../support/auth/auth-member.ts";
+import { serveWrite } from "../../../../../node/server/rpc/write/write.ts";
 
 const DENIED = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
 const INVALID = "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token";
@@ -71,7 +72,7 @@ before(async () => {
 });
 after(() => member.stop());
 beforeEach(async () => {
-  if (!member.running.member.machine.auth.enabled) {
+  if (!member.running.member.replica.machine.auth.enabled) {
     await member.ask(ANONYMOUS, Auth.authEnable, {});
   }
   root = await member.asRoot();
@@ -293,6 +294,11 @@ describe("a long-running stream", () => {
 });
 
 describe("a call that was authenticated before users or roles changed", () => {
+  /** Serves a write whose caller has passed the guard as `who`. */
+  const written = (decode) => (context, call, message, who) => {
+    const guard = { authorize: (_call, _message, run) => run(context, call, message, who) };
+    serveWrite(context, guard as never, decode, call, message);
+  };
   const key = Buffer.from("right/1");
   const point = rangeRequest({ key });
   const txn = txnRequest({
@@ -306,9 +312,9 @@ describe("a call that was authenticated before users or roles changed", () => {
   ];
   const calls = [
     call("range", kv.range, encodeRangeRequest(point)),
-    call("put", kv.put, encodePutRequest(putRequest({ key }))),
-    call("delete", kv.deleteRange, encodeDeleteRangeRequest(deleteRangeRequest({ key }))),
-    call("txn", kv.txn, encodeTxnRequest(txn)),
+    call("put", written(kv.put), encodePutRequest(putRequest({ key }))),
+    call("delete", written(kv.deleteRange), encodeDeleteRangeRequest(deleteRangeRequest({ key }))),
+    call("txn", written(kv.txn), encodeTxnRequest(txn)),
     call("members", cluster.memberList, encodeMemberListRequest({ linearizable: true })),
     call(
       "lease",
@@ -321,7 +327,7 @@ describe("a call that was authenticated before users or roles changed", () => {
 
   /** Resolves with the reply of the handler to a caller that was authenticated as `who`. */
   function answerTo(run: Unary, message: Uint8Array, who: Principal | null): Promise<Uint8Array> {
-    const host = member.running.member;
+    const host = Object.assign({}, ...Object.values(member.running.member.contexts));
     const local = new LocalCalls({
       router: new Map([
         ["/late", { kind: "unary", handle: (call, m) => run(host, call, m, who), onCancel: null }],
@@ -334,7 +340,7 @@ describe("a call that was authenticated before users or roles changed", () => {
 
   for (const [name, run, message] of calls) {
     it(`${name}: succeeds if nothing has changed since, and fails otherwise`, async () => {
-      const { revision } = member.running.member.machine.auth;
+      const { revision } = member.running.member.replica.machine.auth;
       const now: Principal = { user: "root", authRevision: revision, own: false, credential: null };
       await answerTo(run, message, now);
       const old = { ...now, authRevision: revision - 1 };
@@ -359,7 +365,7 @@ describe("Authenticate", () => {
   });
 
   it("tokens that are not used expire", async () => {
-    const { tokens } = member.running.member.machine.auth;
+    const { tokens } = member.running.member.replica.machine.auth;
     await member.token("rita", "rita");
     assert.ok(tokens.size > 0);
     member.advance(301_000);
@@ -367,7 +373,8 @@ describe("Authenticate", () => {
   });
 
   it("accepts users that were added with a hash, and passwords of up to 72 bytes", async () => {
-    const hashed = await member.running.member.authenticator.passwords.hash("made elsewhere");
+    const hashed =
+      await member.running.member.services.authenticator.passwords.hash("made elsewhere");
     const hashedPassword = Buffer.from(hashed).toString("base64");
     const add = (name: string, password: string, hash: string): Promise<unknown> =>
       member.ask(root, Auth.userAdd, { name, password, hashedPassword: hash, options: null });

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { loadConfig } from "../../../../../node/base/config/config.ts";
 import type { ReadWaiter } from "../../../../../node/replica/consensus/linearizable-reads.ts";
-import type { StandbyContext } from "../../../../../node/server/follow/context.ts";
 import { roleOf } from "../../../../../node/server/follow/role.ts";
 import { SuccessorWatch } from "../../../../../node/server/follow/successor-watch.ts";
 import { MemberStats } from "../../../../../node/base/stats/stats.ts";
@@ -15,6 +14,7 @@ import { defaultLimits } from "../../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../../src/grpc/server.ts";
 import type { Method } from "../../../../../src/grpc/service.ts";
 import { until } from "../../../../support/tools.ts";
+import { fakeContext } from "../../../../support/fake-context.ts";
 
 const [EAST, WEST] = [1n, 2n];
 
@@ -37,22 +37,24 @@ it("a leader that is still applying its log does not freeze its cluster for a sw
 
   const following = { isActive: false, record: storedFollow() };
   let proposals = 0;
-  const watch = new SuccessorWatch({
-    config: loadConfig([`--follow-endpoints=http://127.0.0.1:${port}`], {}),
-    identity: { clusterId: EAST },
-    logger: silentLogger,
-    stats: new MemberStats(),
-    machine: { following, alarms: { isFrozen: false }, members: { list: () => [] } },
-    requestIds: { prefix: 1, next: () => 1 },
-    isLeader: () => true,
-    loop: {
-      propose: () => proposals++,
-      linearize: (waiter: ReadWaiter) => {
-        following.record = storedFollow({ clusterId: WEST, index: 20, endedIndex: 53 });
-        waiter.onReadable();
+  const watch = new SuccessorWatch(
+    fakeContext({
+      config: loadConfig([`--follow-endpoints=http://127.0.0.1:${port}`], {}),
+      identity: { clusterId: EAST },
+      logger: silentLogger,
+      stats: new MemberStats(),
+      machine: { following, alarms: { isFrozen: false }, members: { list: () => [] } },
+      requestIds: { prefix: 1, next: () => 1 },
+      isLeader: () => true,
+      loop: {
+        propose: () => proposals++,
+        linearize: (waiter: ReadWaiter) => {
+          following.record = storedFollow({ clusterId: WEST, index: 20, endedIndex: 53 });
+          waiter.onReadable();
+        },
       },
-    },
-  } as unknown as StandbyContext);
+    }),
+  );
   test.after(() => watch.stop());
   watch.update();
   await until("the leader has decided", 60_000, () => proposals > 0 || watch.doubt !== null);

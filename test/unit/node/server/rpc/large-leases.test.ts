@@ -33,7 +33,7 @@ after(async () => {
 });
 
 function openRenewals(listener: LocalListener): LocalStream {
-  const context = member.running.member;
+  const context = member.running.member.contexts.lease;
   const { path } = Lease.leaseKeepAlive;
   const method: Method = {
     kind: "bidiStream",
@@ -54,7 +54,7 @@ describe("the keys of a large lease", () => {
         .map((key) => ({ requestPut: { key: Buffer.from(key), lease: 7 } }));
       await client.call("KV/Txn", { success });
     }
-    const { responses } = member.running.member.memory;
+    const { responses } = member.running.member.services.memory;
     const waits = t.mock.method(responses, "wait").mock;
     responses.add(2_000_000);
     const asked = client.call("Lease/LeaseTimeToLive", { ID: 7, keys: true });
@@ -67,7 +67,7 @@ describe("the keys of a large lease", () => {
   it("are not listed if they are too many for one reply", async (t) => {
     await client.call("Lease/LeaseGrant", { ID: 8, TTL: 3_600 });
     // Attaching the keys directly is far cheaper than writing them.
-    const { lessor } = member.running.member.machine;
+    const { lessor } = member.running.member.replica.machine;
     const keys = Array.from({ length: 262_145 }, (_, at) => `many/${at}` as Key);
     for (const key of keys) lessor.attach(8n, key);
     t.after(() => keys.forEach((key) => lessor.detach(key)));
@@ -82,7 +82,7 @@ describe("the keys of a large lease", () => {
 
 describe("a flood of renewals on one stream", () => {
   it("is answered in order, with a limited number in progress", async () => {
-    const context = member.running.member;
+    const context = member.running.member.contexts.lease;
     const renew = context.leases.renew.bind(context.leases);
     let begun = 0;
     context.leases.renew = (id) => {

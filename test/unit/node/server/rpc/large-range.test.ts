@@ -35,7 +35,7 @@ after(async () => {
 
 describe("a large range", () => {
   it("releases its memory once the client has received it, so that the next ones are served", async () => {
-    const { responses } = member.running.member.memory;
+    const { responses } = member.running.member.services.memory;
     for (let round = 0; round < 5; round++) {
       const { kvs } = (await client.call("KV/Range", ALL, 20_000)) as { kvs: unknown[] };
       assert.equal(kvs.length, KEYS);
@@ -44,7 +44,7 @@ describe("a large range", () => {
   });
 
   it("waits for the budget also if it arrives together with many others", async () => {
-    const { responses } = member.running.member.memory;
+    const { responses } = member.running.member.services.memory;
     let most = 0;
     const watch = setInterval(() => (most = Math.max(most, responses.bytes)), 1);
     const ranges = Array.from({ length: 8 }, () => client.call("KV/Range", ALL, 60_000));
@@ -55,7 +55,7 @@ describe("a large range", () => {
   });
 
   it("releases its memory if the client cancels in the middle", async () => {
-    const { responses } = member.running.member.memory;
+    const { responses } = member.running.member.services.memory;
     // grpc-js ends the call when the message is larger than this.
     const canceling = new Client(member.endpoint, credentials.createInsecure(), {
       "grpc.max_receive_message_length": 1_000_000,

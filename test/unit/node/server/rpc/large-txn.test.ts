@@ -59,7 +59,7 @@ async function fill(prefix: string, count: number): Promise<void> {
     });
     await txn(...puts);
   }
-  await member.running.member.machine.buffer.drain();
+  await member.running.member.replica.machine.buffer.drain();
 }
 
 /** Lists all keys on a connection whose windows stay at 64 KiB. */
@@ -71,8 +71,8 @@ async function listWithoutReading(times: number): Promise<RawClient> {
 }
 
 async function allIsFreed(): Promise<void> {
-  const { machine } = member.running.member;
-  const { responses } = member.running.member.memory;
+  const { machine } = member.running.member.replica;
+  const { responses } = member.running.member.services.memory;
   await until("all is free", 60_000, () => responses.bytes === 0 && machine.store.pinCount === 0);
 }
 
@@ -133,8 +133,10 @@ describe("a large transaction", () => {
   it("waits for the budget, and then reads its own revision, although that was compacted", async () => {
     const {
       memory: { responses },
+    } = member.running.member.services;
+    const {
       machine: { store },
-    } = member.running.member;
+    } = member.running.member.replica;
     await fill("c", 300);
     const { kvs } = await range(under("c"));
     const old = { requestRange: { ...under("c"), revision: store.revision } };
@@ -153,7 +155,7 @@ describe("a large transaction", () => {
   });
 
   it("stops reading when its caller leaves", async ({ mock }) => {
-    const { store } = member.running.member.machine;
+    const { store } = member.running.member.replica.machine;
     await until("the store is idle", 60_000, () => !store.isCompacting);
     const resumed = Promise.withResolvers<void>();
     const turn = mock.method(systemScheduler, "turn", () => resumed.promise);
@@ -221,7 +223,7 @@ describe("puts that keep large values", () => {
   });
 
   it("enter the log no faster than puts that contain the values", async (t) => {
-    const { proposals } = small.running.member.loop;
+    const { proposals } = small.running.member.replica.loop;
     const takeUnsent = proposals.takeUnsent.bind(proposals);
     const added = t.mock.method(proposals, "add").mock;
     const counts: number[] = [];

@@ -20,7 +20,8 @@ it("lists of moderate size read their values once, also if they have waited for 
     }));
     await client.call("KV/Txn", { success }, 30_000);
   }
-  const { machine, memory } = member.running.member;
+  const { machine } = member.running.member.replica;
+  const { memory } = member.running.member.services;
   await machine.buffer.drain();
   const waits = t.mock.method(memory.responses, "wait");
   const postponed = t.mock.method(FiledRows.prototype, "push");

@@ -78,7 +78,8 @@ async function compact() {
 }
 
 function assertAllFree() {
-  const { memory, machine } = member.running.member;
+  const { memory } = member.running.member.services;
+  const { machine } = member.running.member.replica;
   const isFree = () => Object.values(memory).every(({ bytes }) => bytes === 0);
   return until("all is free", 30_000, () => isFree() && machine.store.pinCount === 0);
 }
@@ -160,7 +161,7 @@ it("a JSON watcher gets a revision that is larger than the budget", async () => 
 });
 
 it("large JSON puts are not read before they have room, and begin in their turns", async () => {
-  const { calls, requests } = member.running.member.memory;
+  const { calls, requests } = member.running.member.services.memory;
   const put = { key: Buffer.from("large"), value: Buffer.alloc(700_000) };
   const [releaseRequests, releaseCalls] = [fillAccount(requests), fillAccount(calls)];
   const bytesBefore = requests.bytes;
@@ -179,8 +180,8 @@ it("lists that turn out larger than expected do not wait for their own reservati
     await client.call("KV/Put", { key: Buffer.from(`big/${at}`), value: Buffer.alloc(1e6, at) });
   // This row must be read from LevelDB, so the lists wait for the disk.
   await client.call("KV/Put", { key: Buffer.from("big/small") });
-  await member.running.member.machine.buffer.drain();
-  const { responses } = member.running.member.memory;
+  await member.running.member.replica.machine.buffer.drain();
+  const { responses } = member.running.member.services.memory;
   const release = fillAccount(responses);
   const lists = Array.from({ length: 20 }, () => client.call("KV/Range", prefix("big"), 30_000));
   await until("all wait for the budget", 15_000, () => responses.waitingCount === lists.length);
@@ -195,7 +196,7 @@ for (const [what, path, body] of [
   ["transactions", "kv/txn", { success: [{ requestRange: { key: Buffer.from("value/") } }] }],
 ] as const) {
   it(`JSON ${what} of one large value on many connections count while they are sent`, async (t) => {
-    const { unsent } = member.running.member.memory;
+    const { unsent } = member.running.member.services.memory;
     const value = Buffer.alloc(1_400_001, "abcdefg");
     await client.call("KV/Put", { key: Buffer.from("value/"), value });
     const add = unsent.add.bind(unsent);

@@ -53,7 +53,7 @@ after(async () => {
 
 describe("RangeStream", () => {
   it("reads all rows at the revision at which it started", async () => {
-    const began = member.running.member.machine.store.revision;
+    const began = member.running.member.replica.machine.store.revision;
     const stream = client.open("KV/RangeStream");
     stream.end(ALL);
     const answers: Answer[] = [];
@@ -71,7 +71,7 @@ describe("RangeStream", () => {
   });
 
   it("goes on for a client that has paused", async () => {
-    const { readAhead } = member.running.member.memory;
+    const { readAhead } = member.running.member.services.memory;
     const stream = client.open("KV/RangeStream");
     stream.end(ALL);
     let rows = 0;
@@ -88,8 +88,8 @@ describe("RangeStream", () => {
   });
 
   it("keeps neither revisions nor much memory for clients that do not read, and serves the others", async () => {
-    const { machine } = member.running.member;
-    const { readAhead, unsent } = member.running.member.memory;
+    const { machine } = member.running.member.replica;
+    const { readAhead, unsent } = member.running.member.services.memory;
     const streams = await Promise.all(Array.from({ length: UNREAD_STREAMS }, openUnread));
     await until("all streams wait", 10_000, () => machine.store.pinCount === 0);
     assert.ok(unsent.bytes > 0);

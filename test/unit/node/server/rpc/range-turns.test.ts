@@ -24,13 +24,14 @@ before(async () => {
     const { header } = await member.ask(ANONYMOUS, KV.put, request);
     firstRevision ||= Number(header?.revision);
   }
-  await member.running.member.machine.buffer.drain();
+  await member.running.member.replica.machine.buffer.drain();
 });
 after(() => member.stop());
 
 /** Begins as many reads of the caller as are allowed. The returned function ends them. */
 function occupy(caller: Caller): () => void {
-  const { diskReads, memory } = member.running.member;
+  const { diskReads } = member.running.member.contexts.kv;
+  const { memory } = member.running.member.services;
   const ends = Array.from({ length: READS }, () =>
     diskReads.beginRead({ ...caller, expectReply() {} }),
   );
@@ -65,7 +66,7 @@ describe("a short range, while its client reads as much from disk as is allowed"
   it("does not return rows for which the permission was revoked while it waited", async () => {
     await member.enableWithUsers();
     const rita = bearer(await member.token("rita", "rita"));
-    const releaseOthers = fillAccount(member.running.member.memory.diskReads);
+    const releaseOthers = fillAccount(member.running.member.services.memory.diskReads);
     const old = rangeRequest({ key: KEY, revision: firstRevision, serializable: true });
     const answer = member.ask(rita, KV.range, old).then(
       () => "its rows",

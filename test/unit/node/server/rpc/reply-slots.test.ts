@@ -89,7 +89,12 @@ function begin(keys: boolean, hasBackpressure = false) {
     },
   };
   const message = Lease.leaseTimeToLive.encodeRequest({ id: 1n, keys });
-  forwarding(timeToLive)(member.running.member, call as unknown as UnaryCall, message, null);
+  forwarding(timeToLive)(
+    member.running.member.contexts.lease,
+    call as unknown as UnaryCall,
+    message,
+    null,
+  );
   return call;
 }
 
@@ -107,7 +112,7 @@ it("builds no reply for a connection that is not read, and serves the others", a
 it("a leader builds the lists for its peers in several turns", async () => {
   let built = 0;
   const all = times(200, () =>
-    timeToLive.run(member.running.member, WITH_KEYS).then(() => built++),
+    timeToLive.run(member.running.member.contexts.lease, WITH_KEYS).then(() => built++),
   );
   await all[0];
   await nextIteration();
@@ -118,10 +123,15 @@ it("a leader builds the lists for its peers in several turns", async () => {
 /** Makes the member forward to a leader that does not answer. Returns the requests that it sends. */
 function followSilentLeader({ mock }: TestContext) {
   const sent: { lane: string; fail: (error: unknown) => void }[] = [];
-  mock.method(member.running.member, "isLeader", () => false);
-  mock.method(member.running.member.peers, "clientOf", (_: unknown, lane: string = "short") => ({
-    makeUnaryRequest: (...args: unknown[]) => sent.push({ lane, fail: args.at(-1) as () => void }),
-  }));
+  mock.method(member.running.member.replica, "isLeader", () => false);
+  mock.method(
+    member.running.member.replica.peers,
+    "clientOf",
+    (_: unknown, lane: string = "short") => ({
+      makeUnaryRequest: (...args: unknown[]) =>
+        sent.push({ lane, fail: args.at(-1) as () => void }),
+    }),
+  );
   return sent;
 }
 

@@ -41,7 +41,8 @@ async function fill(name, count, toRow = (key) => ({ key, value: valueOf(key) })
 }
 
 function assertAllFree() {
-  const { memory, machine } = member.running.member;
+  const { memory } = member.running.member.services;
+  const { machine } = member.running.member.replica;
   const isFree = () =>
     Object.values(memory).every(({ bytes, clients }) => bytes + clients.size === 0);
   return until("all is free", 30_000, () => isFree() && machine.store.pinCount === 0);
@@ -107,7 +108,7 @@ before(async () => {
   await fill("large", LARGE_KEYS);
   await fill("medium", 3_000);
   await fill("small", 300);
-  await member.running.member.machine.buffer.drain();
+  await member.running.member.replica.machine.buffer.drain();
 });
 after(async () => {
   client.close();
@@ -134,7 +135,7 @@ it("a long list leaves room for a short one on its own connection", async (t) =>
   const session = connectFrom(t, 0);
   const reader = readSlowly(session, prefix("large"));
   await until("the list flows", 60_000, () => reader.bytes > 0);
-  const { responses } = member.running.member.memory;
+  const { responses } = member.running.member.services.memory;
   assert.ok(responses.bytes < responses.bytesMax / 3, `the list keeps ${responses.bytes} bytes`);
   assert.equal((await readSlowly(session, prefix("small")).finish()).length, 300);
   assert.ok(reader.bytes < 3 * MIB, `${reader.bytes} bytes came first`);
@@ -145,18 +146,21 @@ it("a long list leaves room for a short one on its own connection", async (t) =>
 it("a light client's list and large answer pass a slow reader that has the whole budget", async (t) => {
   const reader = readSlowly(connectFrom(t, 0), { ...prefix("keys"), keysOnly: true });
   await until("the list flows", 60_000, () => reader.bytes > 0);
-  assert.ok(member.running.member.memory.responses.freeBytes < 0);
+  assert.ok(member.running.member.services.memory.responses.freeBytes < 0);
   assert.equal((await client.call("KV/Range", prefix("small"), 60_000)).kvs.length, 300);
   const success = [{ requestPut: { key: Buffer.from("x") } }, { requestRange: prefix("small") }];
   const { responses } = await client.call("KV/Txn", { success }, 60_000);
   assert.equal(responses[1].responseRange.kvs.length, 300);
-  assert.ok(member.running.member.memory.responses.freeBytes < 0, "the reader has not made room");
+  assert.ok(
+    member.running.member.services.memory.responses.freeBytes < 0,
+    "the reader has not made room",
+  );
   assert.equal((await reader.finish()).length, LARGE_KEYS);
   await assertAllFree();
 });
 
 it("slow uploads, more than fit, hold up no light client's puts, and all succeed", async (t) => {
-  const { requests, calls } = member.running.member.memory;
+  const { requests, calls } = member.running.member.services.memory;
   const uploads = Array.from({ length: 40 }, (_, host) => uploadSlowly(t, host, 1_100_000));
   await until("some wait", 30_000, () => requests.waitingCount + calls.waitingCount >= 25);
   for (const bytes of [300_000, 50_000, 50_000])

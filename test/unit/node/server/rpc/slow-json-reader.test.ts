@@ -30,7 +30,7 @@ it("a client of the JSON API may read one value for longer than a stopped client
   });
   for (const key of KEYS)
     await client.call("KV/Put", { key: Buffer.from(key), value: VALUE }, 30_000);
-  const { responses } = member.running.member.memory;
+  const { responses } = member.running.member.services.memory;
   let waitedBytes = 0;
   const list = async () => {
     const stream = session.request({ ":method": "POST", ":path": "/v3/kv/range" });
@@ -87,7 +87,10 @@ it("lists of the JSON API may share a connection that is too slow to show each o
     raw.write(windowUpdate(0, 8_000));
     await sleep(100);
   }
-  assert.ok(member.running.member.memory.responses.waitingCount > 0, "some lists have waited");
+  assert.ok(
+    member.running.member.services.memory.responses.waitingCount > 0,
+    "some lists have waited",
+  );
   raw.write(windowUpdate(0, 2 ** 30));
   const isReset = (id) => raw.of(FrameType.rstStream, id).length > 0;
   const hasEnded = (id) => raw.of(FrameType.data, id).some(({ flags }) => flags & END_STREAM);

@@ -30,7 +30,7 @@ async function fill(value: number): Promise<void> {
     }));
     await client.call("KV/Txn", { success }, 30_000);
   }
-  await member.running.member.machine.buffer.drain();
+  await member.running.member.replica.machine.buffer.drain();
 }
 
 /** Asks for a page on a connection whose windows stay at 64 KiB. */
@@ -62,8 +62,8 @@ after(async () => {
 describe("a page that its client does not read", () => {
   it("takes the memory of one part, and waits for the budget with the others", async () => {
     await fill(1);
-    const { machine } = member.running.member;
-    const { responses } = member.running.member.memory;
+    const { machine } = member.running.member.replica;
+    const { responses } = member.running.member.services.memory;
     const clients = await Promise.all(Array.from({ length: 40 }, ask));
     const begun = (): number =>
       clients.filter((raw) => raw.of(FrameType.data, 1).length > 0).length;
@@ -79,8 +79,8 @@ describe("a page that its client does not read", () => {
 
   it("lets a compaction remove its rows, and still delivers them", async () => {
     await fill(2);
-    const { machine } = member.running.member;
-    const { responses } = member.running.member.memory;
+    const { machine } = member.running.member.replica;
+    const { responses } = member.running.member.services.memory;
     const raw = await ask();
     await raw.next(FrameType.data, 1);
     await fill(3);
@@ -93,8 +93,8 @@ describe("a page that its client does not read", () => {
   // The last test: the member cannot go on after this.
   it("is given up when its store is closed, as a snapshot from a peer does", async () => {
     await fill(4);
-    const { machine } = member.running.member;
-    const { responses } = member.running.member.memory;
+    const { machine } = member.running.member.replica;
+    const { responses } = member.running.member.services.memory;
     const raw = await ask();
     await raw.next(FrameType.data, 1);
     assert.equal(machine.store.pinCount, 1);

@@ -52,7 +52,7 @@ function stream(caller: typeof RITA, request: RangeRequest): Promise<void> {
 
 /** Holds all clients' writes until the returned function is called. */
 function fillStore({ mock }: TestContext): () => void {
-  const { machine, loop } = member.running.member;
+  const { machine, loop } = member.running.member.replica;
   const full = mock.getter(machine.buffer, "memoryBytes", () => Infinity);
   return () => {
     full.mock.restore();
@@ -69,7 +69,7 @@ it("a put overtakes another user's deletes and compares of many keys", async (t)
     failure: [{ request: { kind: "requestDeleteRange", value: deleteRangeRequest(MANY) } }],
   });
   // The window would otherwise grow with the speed of the machine.
-  const { window } = member.running.member.loop.proposals;
+  const { window } = member.running.member.replica.loop.proposals;
   t.mock.method(window, "adjust", () => {});
   window.cost = WINDOW_COST_MIN;
   for (const request of [compares, deletes]) {
@@ -86,7 +86,7 @@ it("a put overtakes another user's deletes and compares of many keys", async (t)
 });
 
 it("drops a write whose caller has left, even one that takes or releases a lock", async (t) => {
-  const { loop, machine } = member.running.member;
+  const { loop, machine } = member.running.member.replica;
   for (const id of [1n, 2n]) {
     await member.ask(RITA, Lease.leaseGrant, { id, ttl: 3_600 });
     await member.ask(RITA, KV.put, put(`right/lock/${id}`, id));
@@ -127,7 +127,7 @@ it("drops a write whose caller has left, even one that takes or releases a lock"
 });
 
 it("lists take turns once their time is used up, and the recorder names the user with most", async () => {
-  const { events } = member.running.member;
+  const { events } = member.running.member.observers;
   systemScheduler.spend(1_000);
   let answered = 0;
   const heavy = Array.from({ length: 50 }, () =>
@@ -163,7 +163,7 @@ it("lists take turns once their time is used up, and the recorder names the user
 });
 
 it("a streamed list does not wait for the streamed lists of another user", async (t) => {
-  const reads = t.mock.method(member.running.member.machine.store, "rangeInto");
+  const reads = t.mock.method(member.running.member.replica.machine.store, "rangeInto");
   const heavy = Array.from({ length: 50 }, () =>
     stream(RITA, rangeRequest({ ...MANY, serializable: true })),
   );
@@ -184,7 +184,7 @@ describe("a range with many deleted keys", () => {
       }));
       await member.ask(RITA, KV.txn, txnRequest({ success }));
     }
-    ({ revision } = member.running.member.machine.store);
+    ({ revision } = member.running.member.replica.machine.store);
     await member.ask(RITA, KV.deleteRange, deleteRangeRequest(range));
     await member.ask(RITA, KV.put, put("right/gone/last"));
   });
@@ -199,7 +199,7 @@ describe("a range with many deleted keys", () => {
       });
 
   it("is sampled without a search in each of its leaves", (t) => {
-    const { store } = member.running.member.machine;
+    const { store } = member.running.member.replica.machine;
     const searches = t.mock.method(Leaf.prototype, "lowerBound");
     const keys = [...store.keysIn(toKey(range.key), toKey(range.rangeEnd))];
     assert.deepEqual(keys, ["right/gone/last"]);

@@ -28,7 +28,7 @@ let client: MemberClient;
 
 async function put(key: string, bytes: number): Promise<number> {
   await client.call("KV/Put", { key: Buffer.from(key), value: Buffer.alloc(bytes) }, 30_000);
-  return member.running.member.machine.store.revision;
+  return member.running.member.replica.machine.store.revision;
 }
 
 /** Opens streams with a window of 1,000 bytes, which all make the same request. */
@@ -79,7 +79,7 @@ after(async () => {
 
 describe("streams that their client does not read", () => {
   it("keep a bounded total of events, hold up no reader, and get every event later", async (t) => {
-    const { watch } = member.running.member;
+    const { watch } = member.running.member.services;
     const unread = await Promise.all(
       Array.from({ length: 10 }, () => openUnread(Watch.watch.path, watchOf("w"))),
     );
@@ -126,7 +126,7 @@ describe("streams that their client does not read", () => {
   };
   for (const [name, request] of Object.entries(requests)) {
     it(`keep a bounded total of events as ${name}`, async (t) => {
-      const { watch } = member.running.member;
+      const { watch } = member.running.member.services;
       const sockets = Array.from({ length: 24 }, request);
       t.after(async () => {
         for (const socket of sockets) socket.destroy();
@@ -143,8 +143,8 @@ describe("streams that their client does not read", () => {
   }
 
   it("keep a bounded total of rows", async () => {
-    const { stats } = member.running.member;
-    const { readAhead, unsent } = member.running.member.memory;
+    const { stats } = member.running.member.replica;
+    const { readAhead, unsent } = member.running.member.services.memory;
     for (let at = 10; at < 22; at++) await put(`r${at}`, 200_000);
     const range = rangeRequest({ key: Buffer.from("r"), rangeEnd: Buffer.from("s") });
     const readsBefore = stats.readActivity;
@@ -172,8 +172,9 @@ it("many lists on a slow link leave room for the watchers of their connection", 
     writer.close();
     await limited.stop();
   });
-  const { stats, watch } = limited.running.member;
-  const { unsent } = limited.running.member.memory;
+  const { stats } = limited.running.member.replica;
+  const { watch } = limited.running.member.services;
+  const { unsent } = limited.running.member.services.memory;
   const write = (key: string): Promise<unknown> =>
     writer.call("KV/Put", { key: Buffer.from(key), value: Buffer.alloc(4_000) });
   await Promise.all(Array.from({ length: 100 }, (_, at) => write(`r${at}`)));

@@ -63,8 +63,8 @@ after(async () => {
 
 for (const valueBytes of [900_000, 100_000])
   it(`writes that return ${valueBytes} bytes keep bounded memory, and are all answered later`, async (t) => {
-    const { machine } = member.running.member;
-    const { responses } = member.running.member.memory;
+    const { machine } = member.running.member.replica;
+    const { responses } = member.running.member.services.memory;
     const value = Buffer.alloc(valueBytes, 7);
     await client.call("KV/Put", { key: Buffer.from("large"), value }, 30_000);
     const raw = await connectUnread(t);
@@ -91,7 +91,7 @@ for (const [what, calls, ops] of [
   ["one operation", 10_000, [get("none")]],
 ] as const)
   it(`many open calls with ${what} wait on their own connection, and are all answered`, async (t) => {
-    const { calls: account, requests } = member.running.member.memory;
+    const { calls: account, requests } = member.running.member.services.memory;
     const raw = await connectUnread(t);
     const ids = idsOf(calls);
     send(raw, ids, [...ops]);

@@ -9,6 +9,7 @@ import {
   forwardHead,
   forwardRequest,
 } from "../../../../../../src/api/gen/peer.ts";
+import { fakeContext } from "../../../../../support/fake-context.ts";
 
 const [SELF, PEER, REMOVED, APART] = [1n, 2n, 3n, 4n];
 const identity = { clusterId: 7n, idSeed: 8n, memberId: SELF };
@@ -18,7 +19,7 @@ const from = (fields) => headWith({ handshake: { ...handshake, ...fields } });
 
 function outcomesOf(head) {
   const outcomes = [];
-  const member = {
+  const member = fakeContext({
     diskIdentity: { isApart: (id) => id === APART },
     forwarder: { hostedCount: 0 },
     identity,
@@ -26,7 +27,7 @@ function outcomesOf(head) {
     machine: {
       members: { isRemoved: (id) => id === REMOVED, list: () => [{ id: SELF }, { id: PEER }] },
     },
-  };
+  });
   const method = { kind: "unary", handle: () => outcomes.push("served") };
   const router = new Map([KV.put, Maintenance.status].map(({ path }) => [path, method]));
   const carrier = { end: (_status, text) => outcomes.push(text) };

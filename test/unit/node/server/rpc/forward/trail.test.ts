@@ -33,7 +33,7 @@ function movedTrail(compactRevision = 0, watch = new WatchStore({ history: { rev
   const watchers = [watchCreateRequest({ key: Buffer.from("k"), startRevision: 10 })];
   return new WatchTrail(streamPosition({ watchers, nextWatchId: 1 }), {
     watch,
-    machine: { store: { compactRevision } },
+    replica: { machine: { store: { compactRevision } } },
   });
 }
 

@@ -4,6 +4,7 @@ import { it } from "node:test";
 import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/promises";
 import { endForeignWatchers } from "../../../../../../node/server/rpc/handlers/foreign-watchers.ts";
 import { Setup } from "../../../../src/mvcc/watch/watch-fixture.ts";
+import { fakeContext } from "../../../../../support/fake-context.ts";
 
 const RAISED = 6_000_000_000_000;
 
@@ -12,12 +13,12 @@ function member() {
   const reads = [];
   const following = { isActive: false };
   const source = Promise.withResolvers();
-  const context = {
+  const context = fakeContext({
     watch: setup.store,
     loop: { linearize: (waiter) => reads.push(waiter) },
     machine: { following },
     freshness: { confirm: () => source.promise },
-  };
+  });
   return {
     following,
     source,

@@ -30,6 +30,7 @@ import { forwardHead } from "../../../../../../src/api/gen/peer.ts";
 import { REDIRECT_HEADER, REDIRECTED } from "../../../../../../src/api/impairments.ts";
 import { MEMBER_STATES } from "../../../../../../src/api/member-states.ts";
 import { NO_MEMBER } from "../../../../../../src/raft/types.ts";
+import { fakeContext } from "../../../../../support/fake-context.ts";
 
 const PEER = 2n;
 const NOTHING = Buffer.alloc(0);
@@ -110,7 +111,7 @@ function memberIn([own, ...circumstances], report) {
   const withheld = calls === "withhold" ? "the reason" : null;
   const forward = () => report("forward");
   const impairment = { impaired: "disk", slow: "network", cutOff: "network" }[own] ?? null;
-  const member = {
+  const member = fakeContext({
     diskIdentity: { isVerified: true, problem: own === "outvoted" ? null : withheld },
     authenticator: { scheme: { kind: "simple" } },
     config: {
@@ -124,7 +125,7 @@ function memberIn([own, ...circumstances], report) {
       impairment: has("no CPU") ? "process" : impairment,
       isStalled: has("stalled"),
     },
-    holders: { connectionOf: serve },
+    observers: { emit: serve },
     identity: {},
     isLearner: () => own === "learner",
     leader: () => (has("no leader") || ["leaderless", "cutOff"].includes(own) ? NO_MEMBER : PEER),
@@ -157,7 +158,7 @@ function memberIn([own, ...circumstances], report) {
     successor: { isPending: false },
     wal: { lastIndex: () => 2 },
     watch: { open: (sink) => sink.isShadow ?? serve() },
-  };
+  });
   const lastRun = { mayBeBehind: has("crashed"), onCaughtUp() {} };
   member.restartGate = new RestartGate(member, { lastRun, hardState: { commit: 1 } });
   member.restartGate.onCycle();
@@ -170,7 +171,9 @@ function memberIn([own, ...circumstances], report) {
 function outcomeOf(situation, [{ path }, request], headers) {
   const outcomes = [];
   const report = (outcome) => void outcomes.push(outcome);
-  const method = buildRouter(memberIn(situation, report), new StreamWatchdog()).get(path);
+  const member = memberIn(situation, report);
+  const contexts = new Proxy({}, { get: () => member });
+  const method = buildRouter(contexts, member.routing, new StreamWatchdog()).get(path);
   const call =
     headers === null
       ? new ForwardedCall({}, forwardHead({ path }))

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { StateKeeper } from "../../../../../../node/server/rpc/routing/state-keeper.ts";
 import { NO_MEMBER } from "../../../../../../src/raft/types.ts";
+import { fakeContext } from "../../../../../support/fake-context.ts";
 
 const [SELF, LEADER, OTHER] = [1n, 2n, 3n];
 const HEARTBEAT_MS = 100;
@@ -14,33 +15,35 @@ function memberOf(context) {
   context.mock.method(performance, "now", () => nowMs);
   const world = { leader: LEADER, impairment: null, peers: new Map(), roundTrips: new Map() };
   const reads = [];
-  const keeper = new StateKeeper({
-    diskIdentity: { problem: null, isApart: () => false },
-    config: { electionMs: ELECTION_MS },
-    fence: { isRaised: false },
-    freshness: { error: null },
-    health: {
-      get impairment() {
-        return world.impairment;
+  const keeper = new StateKeeper(
+    fakeContext({
+      diskIdentity: { problem: null, isApart: () => false },
+      config: { electionMs: ELECTION_MS },
+      fence: { isRaised: false },
+      freshness: { error: null },
+      health: {
+        get impairment() {
+          return world.impairment;
+        },
+        isAnswering: (peer) => peer !== SELF,
+        takesCalls: (peer) => peer !== world.gone,
+        stateOf: (peer) => world.peers.get(peer) ?? "serving",
+        roundTripViaMs: (peer) => world.roundTrips.get(peer) ?? 1,
       },
-      isAnswering: (peer) => peer !== SELF,
-      takesCalls: (peer) => peer !== world.gone,
-      stateOf: (peer) => world.peers.get(peer) ?? "serving",
-      roundTripViaMs: (peer) => world.roundTrips.get(peer) ?? 1,
-    },
-    identity: { memberId: SELF },
-    loop: { reads: { isStopped: false }, linearize: (read) => reads.push(read) },
-    machine: {
-      alarms: { isCorrupt: () => false },
-      membership: () => ({ voters: [SELF, LEADER, OTHER] }),
-    },
-    paths: { isDoubted: (peer) => world.doubted?.includes(peer), maybeCheck: () => {} },
-    restartGate: { onLinearized: () => {} },
-    leader: () => world.leader,
-    isLeader: () => world.leader === SELF,
-    isLearner: () => false,
-    raftStatus: () => ({ suspended: new Set() }),
-  });
+      identity: { memberId: SELF },
+      loop: { reads: { isStopped: false }, linearize: (read) => reads.push(read) },
+      machine: {
+        alarms: { isCorrupt: () => false },
+        membership: () => ({ voters: [SELF, LEADER, OTHER] }),
+      },
+      paths: { isDoubted: (peer) => world.doubted?.includes(peer), maybeCheck: () => {} },
+      restartGate: { onLinearized: () => {} },
+      leader: () => world.leader,
+      isLeader: () => world.leader === SELF,
+      isLearner: () => false,
+      raftStatus: () => ({ suspended: new Set() }),
+    }),
+  );
   const catchUp = () => reads.splice(0).forEach((read) => read.onReadable());
   /** Returns the different pairs of state and forwarding peer that the member has had in that time. */
   const run = (ms) => {

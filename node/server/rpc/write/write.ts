@@ -1,0 +1,63 @@
+/** The way of a client's write from its arrival to its answer. */
+import type { UnaryCall } from "../../../../src/grpc/service.ts";
+import type { CommandField, Origin, Write } from "../../../../src/state-machine/command.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
+import type { Guard } from "../access/authorize.ts";
+import type { Principal } from "../access/principal.ts";
+import type { KvContext } from "../context.ts";
+import { admitCommand, admitWrite } from "./admit.ts";
+import { answerWrite } from "./answer.ts";
+import { type Answer, proposeInTurn } from "./proposal.ts";
+
+/** Decodes and validates a request. Returns null if it has ended the call, or has served it as a read. */
+export type DecodeWrite = (
+  context: KvContext,
+  call: UnaryCall,
+  message: Uint8Array,
+  principal: Principal | null,
+) => Write | null;
+
+/**
+ * Serves a put, a delete, or a transaction. Each step either passes the write on or ends the call, and each limit belongs to one:
+ * 1. Authorize: the caller's permissions.
+ * 2. Admit: the size of the request, the space that it needs, and whether this cluster takes writes.
+ * 3. Wait for a turn: how much the log and the store can take at a time, and each client's share of that.
+ * 4. Propose: the Raft loop puts the entry into the log.
+ * 5. Answer: once the entry is committed and applied.
+ *
+ * Nearly all writes pass the first two steps at once. The steps take callbacks, because a promise would delay each write.
+ */
+export function serveWrite(
+  context: KvContext,
+  guard: Guard<KvContext, unknown>,
+  decode: DecodeWrite,
+  call: UnaryCall,
+  received: Uint8Array,
+): void {
+  guard.authorize(call, received, (_context, _call, message, principal) => {
+    const write = decode(context, call, message, principal);
+    if (write === null) return;
+    admitWrite(context, call, { write, message, principal }, (entry) =>
+      proposeInTurn(context.replica, call, entry, (_replica, _call, reply) =>
+        answerWrite(context, call, reply),
+      ),
+    );
+  });
+}
+
+/**
+ * Takes any other authorized command, such as a lease grant, through the same steps. `body` is its encoded request. The
+ * permissions of `user` are checked again when it is applied. `user` is null if authentication was off when the request arrived.
+ */
+export function proposeCall(
+  replica: Replica,
+  call: UnaryCall,
+  field: CommandField,
+  body: Uint8Array,
+  answer: Answer,
+  user: Origin | null,
+): void {
+  admitCommand(replica, call, field, body, user, (entry) =>
+    proposeInTurn(replica, call, entry, answer),
+  );
+}
