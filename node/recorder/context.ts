@@ -2,13 +2,13 @@
 import type { Accounts } from "../base/config/memory.ts";
 import type { Share } from "../../src/base/fair-queue.ts";
 import type { WatchStore } from "../../src/mvcc/watch/watch-store.ts";
+import type { HealthMonitor } from "../replica/consensus/health-monitor.ts";
 import type { Replica } from "../replica/consensus/replica.ts";
+import type { States } from "../replica/consensus/states.ts";
 import type { SourceReader } from "../server/follow/source-reader.ts";
 import type { SuccessorWatch } from "../server/follow/successor-watch.ts";
 import type { LogTimes } from "../replica/storage/log-times.ts";
 import type { EventRecord } from "./event-record.ts";
-import type { HealthMonitor } from "../replica/consensus/health-monitor.ts";
-import type { States } from "../replica/consensus/states.ts";
 
 interface Queue {
   heaviest(): Share | null;

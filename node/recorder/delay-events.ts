@@ -13,9 +13,9 @@ import type { EventCauses } from "../../src/api/event-kinds.ts";
 import type { DiskVitals } from "../../src/api/gen/events.ts";
 import type { TakenWrites } from "../base/stats/slow-writes.ts";
 import type { ControlGroup } from "../base/runtime/control-group.ts";
+import type { Replica } from "../replica/consensus/replica.ts";
 import type { RecorderContext } from "./context.ts";
 import { Recent } from "./recent.ts";
-import type { Replica } from "../replica/consensus/replica.ts";
 
 const STALL_MS_MIN = 200;
 /** The quantile at which `Recent` returns its greatest figure. */

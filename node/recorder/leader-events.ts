@@ -5,9 +5,9 @@
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import type { SoftState } from "../../src/raft/ready.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
+import type { Replica } from "../replica/consensus/replica.ts";
 import { Condition } from "./condition.ts";
 import type { RecorderContext } from "./context.ts";
-import type { Replica } from "../replica/consensus/replica.ts";
 
 /**
  * How many election timeouts a starting member waits before it records that there is no leader. The members of a cluster do not

@@ -8,6 +8,7 @@
 import type { PeerVitals } from "../../src/api/gen/events.ts";
 import { dialHost, parseHostUrl } from "../../src/base/urls.ts";
 import { type LookupFault, lookupFaultOf } from "../../src/client/lookups.ts";
+import type { Replica } from "../replica/consensus/replica.ts";
 import type { Link } from "../replica/peer/link.ts";
 import { isAboutCertificate } from "../base/tls/certificate-checks.ts";
 import { Condition } from "./condition.ts";
@@ -16,7 +17,6 @@ import { type EventRecord, type NewEvent, REASON_LENGTH_MAX } from "./event-reco
 import type { RaftStatus } from "../../src/raft/status.ts";
 import { LagTrend } from "./lag-trend.ts";
 import { Recent } from "./recent.ts";
-import type { Replica } from "../replica/consensus/replica.ts";
 
 const SLOW_ROUND_TRIP_MS = 20;
 /**

@@ -11,6 +11,7 @@ import { ControlGroup } from "../base/runtime/control-group.ts";
 import { readSoftLimit, countOpenFiles } from "../base/runtime/process-limits.ts";
 import { systemScheduler } from "../base/runtime/scheduler.ts";
 import { QUORATE_VERSION } from "../base/runtime/version.ts";
+import type { Replica } from "../replica/consensus/replica.ts";
 import { CallEvents, type Listeners } from "./call-events.ts";
 import { type ClientOfWatcher, mostConnections, repeatedWatchers } from "./client-shares.ts";
 import type { RecorderContext } from "./context.ts";
@@ -23,7 +24,6 @@ import { ProcessEvents } from "./process-events.ts";
 import { SpaceEvents } from "./space-events.ts";
 import { StandingEvents } from "./standing-events.ts";
 import { type Shares, TurnEvents } from "./turn-events.ts";
-import type { Replica } from "../replica/consensus/replica.ts";
 
 /** How the member's previous run ended. */
 export interface LastEnd {
@@ -34,7 +34,7 @@ export interface LastEnd {
   readonly rebuilt: boolean;
 }
 
-/** What the recorder needs from the servers, which `node/server/serve.ts` creates after the member and passes to `attach`. */
+/** What the recorder needs from the servers, which `node/server/serving.ts` creates after the member and passes to `attach`. */
 export interface Serving extends Listeners {
   /** Describes the work of the member that is stuck, or returns null if none is. */
   readonly stuck: () => string | null;

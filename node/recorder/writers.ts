@@ -2,8 +2,8 @@
  * Counts the writes of this member's clients, by client and prefix, so that `quorate ctl usage` and the console can show who
  * writes most. A client, or `Caller`, is one user's program on one host, however many connections it has.
  *
- * `node/server/rpc/handlers/kv.ts` reports each write in two steps. Before it proposes the request, `intentOf` notes what the
- * request would write. Once the outcome is known, `onApplied` or `onNoSpace` counts that intent.
+ * Each write is counted in two steps. Before the request is proposed, `intentOf` notes what it would write.
+ * Once the outcome is known, `onApplied` or `onNoSpace` counts that intent.
  *
  * To bound the memory, only the clients that write most are kept, and for each of them only the prefixes that it writes most. The
  * counts of the others move to a remainder, so that the totals stay correct.

@@ -2,10 +2,10 @@
  * Starts tracing and profiling. Their modules are loaded only if a flag asks for them, and the member serves even if loading
  * fails.
  */
+import type { Replica } from "../replica/consensus/replica.ts";
 import type { Profiles } from "./http/profiles.ts";
 import type { CallSpans } from "../base/stats/call-spans.ts";
 import type { CallContext } from "./rpc/context.ts";
-import type { Replica } from "../replica/consensus/replica.ts";
 
 /** The tracing and the profiling of a member. Each field is null if its feature is off. */
 export interface Diagnostics {

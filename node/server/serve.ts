@@ -34,7 +34,7 @@ import { openTls } from "./boot/open-tls.ts";
 import type { ListenerOptions } from "./listeners.ts";
 import { clientLimits } from "./listeners.ts";
 import { errorHandler } from "./listeners.ts";
-import { startServing } from "./listeners.ts";
+import { startServing } from "./serving.ts";
 
 export interface Running {
   readonly member: Member;

@@ -13,15 +13,16 @@ import { assert } from "../../../src/base/assert.ts";
 import type { Message } from "../../../src/raft/message.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
 import type { ReadState, Ready, SoftState } from "../../../src/raft/ready.ts";
-import { EntryKind, NO_MEMBER } from "../../../src/raft/types.ts";
-import type {
-  Entry,
-  HardState,
-  Index,
-  MemberId,
-  Membership,
-  SnapshotPosition,
-  Term,
+import {
+  type Entry,
+  EntryKind,
+  type HardState,
+  type Index,
+  type MemberId,
+  type Membership,
+  NO_MEMBER,
+  type SnapshotPosition,
+  type Term,
 } from "../../../src/raft/types.ts";
 import type { Reply } from "../../../src/state-machine/reply.ts";
 import { ApplyTimer } from "./apply-timer.ts";

@@ -9,6 +9,7 @@ import type { SoftState } from "../../../src/raft/ready.ts";
 import type { RaftStatus } from "../../../src/raft/status.ts";
 import { type HardState, type Index, type MemberId, NO_MEMBER } from "../../../src/raft/types.ts";
 import type { Member } from "../../../src/state-machine/members.ts";
+import type { StateMachineEvents } from "../../../src/state-machine/ports.ts";
 import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
 import type { Wal } from "../../../src/wal/wal.ts";
 import { type Config, requestTimeoutMs } from "../../base/config/config.ts";
@@ -27,7 +28,6 @@ import { uncommittedBytesMaxOf } from "./proposals.ts";
 import { RaftLoop } from "./raft-loop.ts";
 import { MemberRaftStorage, REPLICATION_LIMITS } from "./raft-storage.ts";
 import type { RequestIds } from "./request-ids.ts";
-import type { StateMachineEvents } from "../../../src/state-machine/ports.ts";
 
 /** A leadership transfer counts as failed after this many election timeouts, as in etcd. */
 const TRANSFER_ELECTIONS = 2;

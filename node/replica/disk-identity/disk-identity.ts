@@ -25,6 +25,7 @@ import { OTHER_HISTORY, SUSPENDED } from "../../../src/api/boot.ts";
 import type { Handshake, Sighting, Standing } from "../../../src/api/gen/peer.ts";
 import type { Contradiction } from "../../../src/raft/contradiction.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
+import type { Replica } from "../consensus/replica.ts";
 import { describePeer } from "../peer/calls.ts";
 import type { PeerDialer } from "../peer/dialer.ts";
 import type { Evidence } from "../peer/handshake.ts";
@@ -46,7 +47,6 @@ import {
 import { KnownPeer, RUNNING_MS } from "./known-peer.ts";
 import { OwnStanding } from "./own-standing.ts";
 import { type DiskAtStart, RunRecords } from "./run-records.ts";
-import type { Replica } from "../consensus/replica.ts";
 
 /**
  * A member's ID is contested while a peer is connected to another process with that ID. The member exits if that lasts this

@@ -18,6 +18,8 @@ import { majority } from "../../../src/raft/quorum.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
 import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";
 import { raiseAlarm } from "../consensus/raise-alarm.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { States } from "../consensus/states.ts";
 import { RETRY_MAX_MS } from "../peer/dialer.ts";
 import { systemRandom } from "../../base/runtime/random.ts";
 import { keptStores } from "../storage/set-aside.ts";
@@ -26,8 +28,6 @@ import type { Fence } from "./fence.ts";
 import { canRebuild, OutvotedError, restartToRebuild } from "./damage.ts";
 import { type Difference, HashCheck, type HashCheckContext } from "./hash-check.ts";
 import { Scrub } from "./scrub.ts";
-import type { States } from "../consensus/states.ts";
-import type { Replica } from "../consensus/replica.ts";
 
 export interface IntegrityContext extends HashCheckContext {
   readonly fence: Fence;

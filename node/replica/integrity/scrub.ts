@@ -12,8 +12,8 @@ import { Timer } from "../../../src/base/timer.ts";
 import { VOTE_FILE, VOTE_FILE_SIZE } from "../../../src/wal/format.ts";
 import { verifyLog } from "../../../src/wal/verify.ts";
 import { areVotesValid } from "../../../src/wal/vote.ts";
-import { findDamageIn } from "./damage.ts";
 import type { Replica } from "../consensus/replica.ts";
+import { findDamageIn } from "./damage.ts";
 
 /** Called with the damage that a scrub finds. If it returns a promise, the scrub waits for it, so calls never overlap. */
 type DamageHandler = (error: QuorateError) => unknown;

@@ -1,8 +1,8 @@
 /** Keeps the file PEERS up to date, which has the peer URLs outside the store. */
 import type { Member } from "../../../src/state-machine/members.ts";
+import type { Replica } from "../consensus/replica.ts";
 import { isDiskFull } from "../storage/disk-error.ts";
 import { peersText, savePeers } from "../storage/peers-file.ts";
-import type { Replica } from "../consensus/replica.ts";
 
 export class SavedPeers {
   readonly #replica: Replica;

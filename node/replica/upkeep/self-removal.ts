@@ -8,8 +8,8 @@
  */
 import { majority } from "../../../src/raft/quorum.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
-import { REMOVED_REFUSAL } from "../peer/handshake.ts";
 import type { Replica } from "../consensus/replica.ts";
+import { REMOVED_REFUSAL } from "../peer/handshake.ts";
 
 export class SelfRemoval {
   readonly #replica: Replica;

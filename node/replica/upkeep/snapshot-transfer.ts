@@ -6,8 +6,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/promises";
-import { snapshotHeader } from "../../../src/api/gen/peer.ts";
-import type { SnapshotHeader } from "../../../src/api/gen/peer.ts";
+import { snapshotHeader, type SnapshotHeader } from "../../../src/api/gen/peer.ts";
 import type { Backend } from "../../../src/backend/backend.ts";
 import { openStore } from "../../../src/backend/open-store.ts";
 import { type Backoff, backoffMs } from "../../../src/base/backoff.ts";
@@ -21,6 +20,7 @@ import type {
   SnapshotPosition,
   Term,
 } from "../../../src/raft/types.ts";
+import type { Replica } from "../consensus/replica.ts";
 import type { Fence } from "../integrity/fence.ts";
 import { discardStore, doubtStore, markOutvoted } from "../storage/discard-store.ts";
 import { refusalForRoom, roomForSnapshot } from "../storage/snapshot-room.ts";
@@ -34,7 +34,6 @@ import type { SnapshotTarget } from "../peer/snapshot-receiver.ts";
 import { sendSnapshot } from "../peer/send-snapshot.ts";
 import type { OnTransferEnd, TransferOutcome } from "../../base/stats/transfer-stats.ts";
 import type { CatchUps } from "../consensus/catch-ups.ts";
-import type { Replica } from "../consensus/replica.ts";
 
 const POLL_INSTALL_MS = 10;
 /**

@@ -2,8 +2,8 @@
  * Finds work of this member that is stuck, for /livez. It looks only at work that needs no other member and no disk space, so
  * that a restart can help. Work that is slow still advances, and does not count.
  */
-import { isWaitingForDiskSpace } from "./disk-watch.ts";
 import type { Replica } from "../consensus/replica.ts";
+import { isWaitingForDiskSpace } from "./disk-watch.ts";
 
 /**
  * Work is stuck after this many polls without progress. There is one poll in each election timeout, so this is a minute by

@@ -15,11 +15,11 @@ import {
 import { type Client, LogGoneError } from "../../../src/client/client.ts";
 import { standbyReaderName } from "../../replica/consensus/log-readers.ts";
 import { linearize } from "../../replica/consensus/propose.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 import { connectToOtherCluster } from "./connection.ts";
 import type { StandbyContext } from "./context.ts";
 import { preconditionError, proposeChange } from "./propose-change.ts";
 import { statusOfOther } from "./successor.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
 
 const CREATE_AGAIN =
   "save a snapshot if you need this data, and then create this cluster again from a snapshot of the other one";

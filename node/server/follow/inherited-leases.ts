@@ -8,10 +8,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Lease } from "../../../src/api/gen/methods.ts";
 import { type Backoff, backoffMs } from "../../../src/base/backoff.ts";
 import type { Client } from "../../../src/client/client.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 import { connectToOtherCluster } from "./connection.ts";
 import type { StandbyContext } from "./context.ts";
 import { CONCURRENT_REQUESTS_MAX } from "./etcd-leases.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
 
 const CHECK_EVERY_MS = 250;
 const BACKOFF: Backoff = { firstMs: 1_000, longestMs: 8_000 };

@@ -13,10 +13,10 @@ import type { FollowPromoteResponse } from "../../../src/api/gen/follow.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { CommandField } from "../../../src/state-machine/command.ts";
 import { proposeInternal } from "../../replica/consensus/propose.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 import type { Connection } from "./connection.ts";
 import type { StandbyContext } from "./context.ts";
 import { findFreeze } from "./freeze.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
 
 /** How long to wait for the followed cluster's answer. The wait is short, because that cluster is probably lost. */
 const ANSWER_MS_MAX = 1_000;

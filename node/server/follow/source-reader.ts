@@ -24,12 +24,12 @@ import {
   type FollowSwitchResponse,
 } from "../../../src/api/gen/follow.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 import type { Comparison } from "./compare-hashes.ts";
 import type { Connection } from "./connection.ts";
 import type { StandbyContext } from "./context.ts";
 import { SourceGoneError } from "./source.ts";
 import { Staleness } from "./staleness.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
 
 const RETRY_MS = 1_000;
 /** The pause between attempts if the source no longer has the changes that this cluster needs. Only an administrator can help. */

@@ -22,9 +22,9 @@ import { ClientError } from "../../../src/client/error.ts";
 import { isStreamRetryable } from "../../../src/client/retry.ts";
 import { linearize } from "../../replica/consensus/propose.ts";
 import { raiseAlarm } from "../../replica/consensus/raise-alarm.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 import type { StandbyContext } from "./context.ts";
 import { freezeIdOf, isRival, isSuccessor } from "./role.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
 
 const ASK_EVERY_MS = 5_000;
 /** The pause while the other cluster is unreachable. It may take writes as soon as it is back. */

@@ -8,8 +8,8 @@ import { toKey } from "../../../src/base/bytes.ts";
 import { NO_MEMBER } from "../../../src/raft/types.ts";
 import { linearize } from "../../replica/consensus/propose.ts";
 import type { Replica } from "../../replica/consensus/replica.ts";
-import type { Freshness } from "../follow/freshness.ts";
 import type { States } from "../../replica/consensus/states.ts";
+import type { Freshness } from "../follow/freshness.ts";
 
 const TEXT = { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" };
 const JSON_TYPE = { "content-type": "application/json" };

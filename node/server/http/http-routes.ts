@@ -8,6 +8,7 @@ import type {
   OnTurnedAway,
 } from "../../../src/grpc/service.ts";
 import { NOT_FOUND } from "../../../src/grpc/http-exchange.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 import type { BootStatus } from "./boot-status.ts";
 import { bootResponse } from "./probe-server.ts";
 import { clusterVersionOf } from "../../replica/consensus/cluster-version.ts";
@@ -18,7 +19,6 @@ import { acceptWebSocket, rejectUpgrade } from "./gateway/websocket.ts";
 import { health, probes, ready, type StuckWork, type HealthContext } from "./health.ts";
 import { ETCD_VERSION, QUORATE_VERSION } from "../../base/runtime/version.ts";
 import { isRoute, notFound } from "./route-table.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
 
 export const TEXT = { "content-type": "text/plain; charset=utf-8" };
 export const JSON_TYPE = { "content-type": "application/json" };

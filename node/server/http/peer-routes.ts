@@ -4,10 +4,10 @@
  */
 import { NOT_FOUND } from "../../../src/grpc/http-exchange.ts";
 import type { HttpHandler, HttpResponse } from "../../../src/grpc/service.ts";
-import { splitTarget } from "./gateway/access.ts";
-import { JSON_TYPE, METHOD_NOT_ALLOWED, TEXT, version } from "./http-routes.ts";
 import type { Replica } from "../../replica/consensus/replica.ts";
 import type { DiskIdentity } from "../../replica/disk-identity/disk-identity.ts";
+import { splitTarget } from "./gateway/access.ts";
+import { JSON_TYPE, METHOD_NOT_ALLOWED, TEXT, version } from "./http-routes.ts";
 
 interface PeerHttpContext {
   readonly replica: Replica;

@@ -4,11 +4,11 @@
  */
 import type { Registry } from "prom-client";
 import { FollowState } from "../../../src/api/gen/command.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
+import type { Freshness } from "../follow/freshness.ts";
 import type { SourceReader } from "../follow/source-reader.ts";
 import { DOUBTS, type SuccessorWatch } from "../follow/successor-watch.ts";
 import { expose, exposeLabeled, type Sample } from "../../../src/process/metrics.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
-import type { Freshness } from "../follow/freshness.ts";
 
 const STATES = [
   ["following", FollowState.following],

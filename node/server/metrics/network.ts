@@ -7,9 +7,9 @@ import {
   type Labels,
   type Sample,
 } from "../../../src/process/metrics.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 import type { Link } from "../../replica/peer/link.ts";
 import type { TransferStats, Transfers } from "../../base/stats/transfer-stats.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
 
 interface LinkLabels {
   readonly names: readonly string[];

@@ -2,26 +2,26 @@
 import type { Registry } from "prom-client";
 import type { GrpcServer } from "../../../src/grpc/server.ts";
 import type { MemoryReport } from "../../../src/api/boot.ts";
+import type { WatchStore } from "../../../src/mvcc/watch/watch-store.ts";
 import { buildMemoryReport, type Accounts } from "../../base/config/memory.ts";
 import { heapLimitBytes, memoryLimitBytes } from "../../base/runtime/process-limits.ts";
 import { AlarmType } from "../../../src/api/gen/maintenance.ts";
 import { IMPAIRMENTS } from "../../../src/api/impairments.ts";
 import { MEMBER_STATES } from "../../../src/api/member-states.ts";
 import { expose, exposeLabeled, type Sample, prefixed } from "../../../src/process/metrics.ts";
+import type { HealthMonitor } from "../../replica/consensus/health-monitor.ts";
+import type { LogReaders } from "../../replica/consensus/log-readers.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
+import type { States } from "../../replica/consensus/states.ts";
 import { lacksDiskSpace } from "../../replica/upkeep/disk-watch.ts";
+import type { Forwarder } from "../rpc/forward/forwarder.ts";
+import type { Routing } from "../rpc/routing/routing.ts";
 import { exposeBudgets } from "./budgets.ts";
 import type { SlowRequests } from "../../base/stats/slow-requests.ts";
 import { STORE_FORMAT } from "../../replica/storage/data-dir.ts";
 import { ownCommit } from "../../../src/process/commit.ts";
 import { QUORATE_VERSION } from "../../base/runtime/version.ts";
 import type { Transfers } from "../../base/stats/transfer-stats.ts";
-import type { WatchStore } from "../../../src/mvcc/watch/watch-store.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
-import type { Forwarder } from "../rpc/forward/forwarder.ts";
-import type { HealthMonitor } from "../../replica/consensus/health-monitor.ts";
-import type { LogReaders } from "../../replica/consensus/log-readers.ts";
-import type { Routing } from "../rpc/routing/routing.ts";
-import type { States } from "../../replica/consensus/states.ts";
 
 export interface QuorateParts {
   readonly replica: Replica;

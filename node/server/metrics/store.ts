@@ -1,10 +1,10 @@
 /** Metrics `etcd_mvcc_…` and `etcd_debugging_…` of the store, watchers and leases. Names, types and help texts are etcd's. */
 import type { Registry } from "prom-client";
+import type { WatchStore } from "../../../src/mvcc/watch/watch-store.ts";
 import { expose, exposeHistogram, prefixed } from "../../../src/process/metrics.ts";
 import { exponentialBounds } from "../../base/stats/histogram.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
-import type { WatchStore } from "../../../src/mvcc/watch/watch-store.ts";
 import type { LeaseManager } from "../../replica/consensus/lease-manager.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 
 interface StoreSources {
   readonly replica: Replica;

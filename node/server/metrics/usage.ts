@@ -9,9 +9,9 @@ import { printable } from "../../../src/reports/report.ts";
 import { REGISTRY } from "../../../src/reports/resource-key.ts";
 import { bytesOf, isRowOf, restOf } from "../../../src/reports/usage-tally.ts";
 import { expose, exposeLabeled, type Sample } from "../../../src/process/metrics.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 import { shownPrefix, type PrefixLimits } from "../rpc/write/prefix-limits.ts";
 import { BY_RESOURCE, type Usage } from "../../recorder/usage.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
 
 const PREFIXES_MAX = 64;
 const OTHER = "other";

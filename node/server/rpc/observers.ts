@@ -3,12 +3,12 @@
  * No call depends on what the subscribers do.
  */
 import type { EventEmitter } from "node:events";
+import type { LeaseNews } from "../../../src/api/gen/holders.ts";
 import type { ServerCall } from "../../../src/grpc/service.ts";
 import type { LeaseView } from "../../../src/lease/lessor.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
 import type { Write } from "../../../src/state-machine/command.ts";
 import type { OpReply } from "../../../src/state-machine/reply.ts";
-import type { LeaseNews } from "../../../src/api/gen/holders.ts";
 
 export type CallObservers = EventEmitter<{
   /** `write` borrows the received bytes. `user` is undefined while authentication is off. */

@@ -25,8 +25,8 @@ import { accessOf, ALL_RPCS, type Rpc, type ServiceContexts } from "./rpcs.ts";
 import { forwarding } from "./run-on-leader.ts";
 import { SnapshotStreams } from "./handlers/snapshot.ts";
 import type { StreamWatchdog } from "./routing/stream-watchdog.ts";
-import { serveWrite, proposeCall } from "./write/write.ts";
 import type { CallContext } from "./context.ts";
+import { serveWrite, proposeCall } from "./write/write.ts";
 
 export function buildRouter(
   contexts: ServiceContexts,

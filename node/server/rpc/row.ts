@@ -25,15 +25,15 @@ import type {
   Permission,
 } from "../../../src/state-machine/authorize.ts";
 import type { MinorVersion } from "../../replica/consensus/cluster-version.ts";
-import type { CallContext } from "./context.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
+import type { CallContext, KvContext } from "./context.ts";
 import type { MovableStream } from "./forward/movable.ts";
 import type { HealthService } from "./handlers/health.ts";
 import type { LocalCalls } from "./local-call.ts";
 import type { Principal } from "./access/principal.ts";
 import type { Reflection } from "./handlers/reflection.ts";
 import type { SnapshotStreams } from "./handlers/snapshot.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
-import type { DecodeWrite } from "./write/write.ts";
+import type { Write } from "../../../src/state-machine/command.ts";
 
 /** Handles a request. `principal` is null while authentication is off, and for methods that need no authentication. */
 export type Unary<Context, Call = UnaryCall> = (
@@ -42,6 +42,14 @@ export type Unary<Context, Call = UnaryCall> = (
   message: Uint8Array,
   principal: Principal | null,
 ) => void;
+
+/** Decodes and validates a request. Returns null if it has ended the call, or has served it as a read. */
+export type DecodeWrite = (
+  context: KvContext,
+  call: UnaryCall,
+  message: Uint8Array,
+  principal: Principal | null,
+) => Write | null;
 
 /** Serves a stream that answers one request. */
 export interface RequestStream {

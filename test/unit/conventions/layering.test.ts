@@ -344,7 +344,12 @@ describe("layering", () => {
   it("only the code that connects the parts knows the member and its layers", () => {
     assert.deepEqual(
       importersOf("node/server/member/").filter((path) => !path.startsWith("node/server/member/")),
-      ["node/server/listeners.ts", "node/server/metrics/build.ts", "node/server/serve.ts"],
+      [
+        "node/server/listeners.ts",
+        "node/server/metrics/build.ts",
+        "node/server/serve.ts",
+        "node/server/serving.ts",
+      ],
     );
   });
 

@@ -11,9 +11,9 @@ import { parseToken } from "../../../../src/auth/token.ts";
 import type { User } from "../../../../src/auth/users.ts";
 import type { ServerCall } from "../../../../src/grpc/service.ts";
 import { INTERNAL_ORIGIN, type Origin } from "../../../../src/state-machine/command.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 import type { CallContext } from "../context.ts";
 import { ForwardedCall } from "../forward/forwarded-call.ts";
-import type { Replica } from "../../../replica/consensus/replica.ts";
 
 /** An authenticated caller. A name from a certificate may be empty, or may belong to no user. */
 export interface Principal extends Origin {

@@ -1,8 +1,8 @@
 import type { WatchStore } from "../../../../src/mvcc/watch/watch-store.ts";
+import type { States } from "../../../replica/consensus/states.ts";
+import type { PathChecks } from "../../../replica/peer/path-checks.ts";
 import type { CallContext } from "../context.ts";
 import type { ReadFloor } from "./read-floor.ts";
-import type { PathChecks } from "../../../replica/peer/path-checks.ts";
-import type { States } from "../../../replica/consensus/states.ts";
 
 /** What a member needs to forward calls to a peer. */
 export interface ForwardContext extends CallContext {

@@ -8,9 +8,9 @@ import { DAMAGED_MESSAGE } from "../../../replica/peer/checksum.ts";
 import { makeHandshake } from "../../../replica/peer/handshake.ts";
 import { Relay, type RelayListener } from "../../../replica/peer/relay.ts";
 import { certificateName } from "../../../base/tls/certificate-name.ts";
-import type { ForwardContext } from "./context.ts";
 import type { ArrivedCall } from "../routing/facts.ts";
 import { loginFor, tokenFactsOf } from "../access/principal.ts";
+import type { ForwardContext } from "./context.ts";
 import { headerRevisionOf } from "./read-floor.ts";
 
 /** What all forwarded calls of a member hold. */

@@ -38,11 +38,11 @@ import { fail, failWith } from "../../../replica/consensus/fail.ts";
 import { linearize, proposeInternal } from "../../../replica/consensus/propose.ts";
 import type { CallContext } from "../context.ts";
 import type { Unary } from "../row.ts";
+import type { Answer } from "../write/proposal.ts";
+import { proposeCall } from "../write/write.ts";
 import { answerInSlot } from "./reply-slots.ts";
 import { answerWithHeader, headerOf } from "../headers.ts";
 import { authRevisionError, type Principal } from "../access/principal.ts";
-import type { Answer } from "../write/proposal.ts";
-import { proposeCall } from "../write/write.ts";
 
 const answerRoleAdd: Answer = answerWithHeader(encodeAuthRoleAddResponse);
 const answerUserAdd: Answer = answerWithHeader(encodeAuthUserAddResponse);

@@ -4,6 +4,7 @@
  */
 import { API_ERRORS, type ApiError } from "../../../../src/api/api-errors.ts";
 import {
+  type Member as ApiMember,
   decodeMemberAddRequest,
   decodeMemberListRequest,
   decodeMemberRemoveRequest,
@@ -13,7 +14,6 @@ import {
   encodeMemberRemoveResponse,
   encodeMemberUpdateResponse,
 } from "../../../../src/api/gen/cluster.ts";
-import type { Member as ApiMember } from "../../../../src/api/gen/cluster.ts";
 import { MembershipChangeKind, storedMember } from "../../../../src/api/gen/command.ts";
 import { Peer } from "../../../../src/api/gen/methods.ts";
 import { isSameUrl } from "../../../../src/base/urls.ts";

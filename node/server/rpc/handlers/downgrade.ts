@@ -16,9 +16,9 @@ import {
 } from "../../../replica/consensus/cluster-version.ts";
 import { fail, failWith } from "../../../replica/consensus/fail.ts";
 import { linearize } from "../../../replica/consensus/propose.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 import type { CallContext } from "../context.ts";
 import { headerOf } from "../headers.ts";
-import type { Replica } from "../../../replica/consensus/replica.ts";
 
 export function downgrade(context: CallContext, call: UnaryCall, message: Uint8Array): void {
   const { action, version } = decodeDowngradeRequest(message);

@@ -2,6 +2,7 @@
  * The handlers of etcd's KV service. Reads are served by `range/`, and writes by `write/`. The received `message` is only
  * borrowed, so a handler that has to wait copies it.
  */
+import type { ApiError } from "../../../../src/api/api-errors.ts";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -10,9 +11,10 @@ import {
   decodeTxnRequest,
   encodeCompactionResponse,
   mergeTxnRequest,
+  type RequestOp,
   txnRequest,
+  type TxnRequest,
 } from "../../../../src/api/gen/kv.ts";
-import type { RequestOp, TxnRequest } from "../../../../src/api/gen/kv.ts";
 import { openReader } from "../../../../src/api/reader.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "../../../../src/api/validate.ts";
 import { copyBytes } from "../../../../src/base/bytes.ts";
@@ -21,15 +23,13 @@ import { CommandField, type Write } from "../../../../src/state-machine/command.
 import type { Reply } from "../../../../src/state-machine/reply.ts";
 import { fail, failWith } from "../../../replica/consensus/fail.ts";
 import { corruptError, nonVoterError } from "../../../replica/consensus/propose.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 import type { KvContext } from "../context.ts";
 import { RangeCall, serveRange, toQuery } from "../range/range.ts";
 import { whenFresh, whenNewEnough } from "../range/fresh-reads.ts";
 import { readOnlyTxn } from "../range/read-txn.ts";
-import type { Unary } from "../row.ts";
+import type { Unary, DecodeWrite } from "../row.ts";
 import { answerWithHeader } from "../headers.ts";
-import type { ApiError } from "../../../../src/api/api-errors.ts";
-import type { DecodeWrite } from "../write/write.ts";
-import type { Replica } from "../../../replica/consensus/replica.ts";
 import { proposeCall } from "../write/write.ts";
 
 /** The memory of an operation or a comparison while its transaction waits. */

@@ -11,12 +11,10 @@ import {
   encodeLeaseGrantResponse,
   encodeLeaseKeepAliveRequest,
   encodeLeaseRevokeResponse,
-} from "../../../../src/api/gen/lease.ts";
-import type {
-  LeaseLeasesRequest,
-  LeaseLeasesResponse,
-  LeaseTimeToLiveRequest,
-  LeaseTimeToLiveResponse,
+  type LeaseLeasesRequest,
+  type LeaseLeasesResponse,
+  type LeaseTimeToLiveRequest,
+  type LeaseTimeToLiveResponse,
 } from "../../../../src/api/gen/lease.ts";
 import { Peer } from "../../../../src/api/gen/methods.ts";
 import type { StreamPosition } from "../../../../src/api/gen/peer.ts";
@@ -45,10 +43,12 @@ import { PART_BYTES } from "../../../../src/mvcc/row-fields.ts";
 import { CommandField } from "../../../../src/state-machine/command.ts";
 import type { Reply } from "../../../../src/state-machine/reply.ts";
 import { compareKeys } from "../../../../src/state-machine/revoke.ts";
+import { certificateName } from "../../../base/tls/certificate-name.ts";
 import { fail, failWith } from "../../../replica/consensus/fail.ts";
 import { DENIED_TTL } from "../../../replica/consensus/lease-manager.ts";
 import { linearize } from "../../../replica/consensus/propose.ts";
 import { systemScheduler } from "../../../base/runtime/scheduler.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 import type { LeaseContext } from "../context.ts";
 import { ForwardedCall } from "../forward/forwarded-call.ts";
 import type { MovableStream } from "../forward/movable.ts";
@@ -67,8 +67,6 @@ import {
 import { replyBytesMaxOf } from "../range/response-sizes.ts";
 import type { Unary } from "../row.ts";
 import { type ClientLeaderRpc, runOnLeader } from "../run-on-leader.ts";
-import { certificateName } from "../../../base/tls/certificate-name.ts";
-import type { Replica } from "../../../replica/consensus/replica.ts";
 import type { Answer } from "../write/proposal.ts";
 import { proposeCall } from "../write/write.ts";
 

@@ -21,11 +21,11 @@ import { clusterVersionOf } from "../../../replica/consensus/cluster-version.ts"
 import { ETCD_VERSION } from "../../../base/runtime/version.ts";
 import { fail, failWith } from "../../../replica/consensus/fail.ts";
 import { linearize } from "../../../replica/consensus/propose.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 import type { MaintenanceContext } from "../context.ts";
 import { headerOf } from "../headers.ts";
 import { authRevisionError, originForAnyCaller } from "../access/principal.ts";
 import type { Unary } from "../row.ts";
-import type { Replica } from "../../../replica/consensus/replica.ts";
 import { proposeCall } from "../write/write.ts";
 
 /** etcd's `dbSizeQuota` if there is no quota. */

@@ -1,10 +1,10 @@
 /** Validates a membership change and proposes it. The cluster makes one change at a time. */
 import { API_ERRORS, toError, type ApiError } from "../../../../src/api/api-errors.ts";
-import { encodeMembershipChange } from "../../../../src/api/gen/command.ts";
-import type { MembershipChange } from "../../../../src/api/gen/command.ts";
+import { encodeMembershipChange, type MembershipChange } from "../../../../src/api/gen/command.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
 import { CommandField } from "../../../../src/state-machine/command.ts";
 import { EntryKind, type MemberId, NO_MEMBER } from "../../../../src/raft/types.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 import {
   isQuorumConnected,
   type Reconfiguration,
@@ -13,7 +13,6 @@ import {
 } from "../../../replica/consensus/strict-reconfig.ts";
 import { linearize, proposeInternal } from "../../../replica/consensus/propose.ts";
 import type { ClusterContext } from "../context.ts";
-import type { Replica } from "../../../replica/consensus/replica.ts";
 
 /** The error of a proposal while another membership change is pending, which means proposed but not applied yet. */
 const PENDING_TEXT = API_ERRORS.tooManyRequests.text;

@@ -2,9 +2,9 @@
 import type { Handshake } from "../../../../src/api/gen/peer.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
 import type { MemberId } from "../../../../src/raft/types.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 import { refusalOf } from "../../../replica/peer/handshake.ts";
 import type { PeerContext } from "../context.ts";
-import type { Replica } from "../../../replica/consensus/replica.ts";
 
 export const ALONE_REFUSAL =
   "this member is alone in its cluster, so it serves no peer: run member add first";

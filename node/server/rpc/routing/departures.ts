@@ -16,12 +16,12 @@
 import { Watch } from "../../../../src/api/gen/methods.ts";
 import { type ServerCall, Status } from "../../../../src/grpc/service.ts";
 import type { Replica } from "../../../replica/consensus/replica.ts";
+import type { States } from "../../../replica/consensus/states.ts";
 import { redirectConsentOf, isGoClient, namesMember, requiresLeader } from "./client-kind.ts";
 import type { MovingStream } from "../forward/moving-stream.ts";
 import { hasToken } from "../access/principal.ts";
 import type { Repeats } from "./repeats.ts";
 import type { MemberFacts } from "./route.ts";
-import type { States } from "../../../replica/consensus/states.ts";
 
 /**
  * A connection or stream may stay for this share of the time since the member began to ask, and at least an election timeout. For

@@ -7,19 +7,19 @@ import type { ServerCall } from "../../../../src/grpc/service.ts";
 import { NO_MEMBER } from "../../../../src/raft/types.ts";
 import { isSecure } from "../../../base/config/urls.ts";
 import { allMembersServe } from "../../../replica/consensus/cluster-version.ts";
+import type { HealthMonitor } from "../../../replica/consensus/health-monitor.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
+import type { States } from "../../../replica/consensus/states.ts";
+import type { DiskIdentity } from "../../../replica/disk-identity/disk-identity.ts";
+import type { PathChecks } from "../../../replica/peer/path-checks.ts";
+import type { RestartGate } from "../../../replica/upkeep/restart-gate.ts";
+import type { SuccessorWatch } from "../../follow/successor-watch.ts";
 import { isGoClient, namesMember, redirectConsentOf, requiresLeader } from "./client-kind.ts";
 import { ForwardedCall } from "../forward/forwarded-call.ts";
 import type { CallFacts, MemberFacts } from "./route.ts";
 import type { Rpc } from "../rpcs.ts";
 import { type Floor, NO_FLOOR, type ReadFloor } from "../forward/read-floor.ts";
 import { replyBytesOf, SHORT_REPLY_BYTES } from "../range/read-size.ts";
-import type { Replica } from "../../../replica/consensus/replica.ts";
-import type { DiskIdentity } from "../../../replica/disk-identity/disk-identity.ts";
-import type { HealthMonitor } from "../../../replica/consensus/health-monitor.ts";
-import type { PathChecks } from "../../../replica/peer/path-checks.ts";
-import type { RestartGate } from "../../../replica/upkeep/restart-gate.ts";
-import type { States } from "../../../replica/consensus/states.ts";
-import type { SuccessorWatch } from "../../follow/successor-watch.ts";
 
 export interface FactsContext {
   readonly replica: Replica;

@@ -5,8 +5,8 @@
  */
 import { MEMBER_STATES } from "../../../../src/api/member-states.ts";
 import { requestTimeoutMs } from "../../../base/config/config.ts";
-import type { Replica } from "../../../replica/consensus/replica.ts";
 import type { HealthMonitor } from "../../../replica/consensus/health-monitor.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
 import type { States } from "../../../replica/consensus/states.ts";
 
 /** A member stays late for this many election timeouts, because each change moves all of its watches. */

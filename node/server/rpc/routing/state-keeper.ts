@@ -19,6 +19,7 @@ import {
 import { type MemberId, NO_MEMBER } from "../../../../src/raft/types.ts";
 import type { HealthMonitor } from "../../../replica/consensus/health-monitor.ts";
 import type { Replica } from "../../../replica/consensus/replica.ts";
+import type { States } from "../../../replica/consensus/states.ts";
 import type { Freshness } from "../../follow/freshness.ts";
 import type { DiskIdentity } from "../../../replica/disk-identity/disk-identity.ts";
 import type { Fence } from "../../../replica/integrity/fence.ts";
@@ -26,7 +27,6 @@ import type { RestartGate } from "../../../replica/upkeep/restart-gate.ts";
 import { majority } from "../../../../src/raft/quorum.ts";
 import type { PathChecks } from "../../../replica/peer/path-checks.ts";
 import { Lag } from "./lag.ts";
-import type { States } from "../../../replica/consensus/states.ts";
 
 /**
  * The forwarding peer is replaced only by a peer whose round trip is this much shorter, because each change moves all streams.

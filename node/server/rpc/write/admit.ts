@@ -27,12 +27,12 @@ import {
 } from "../../../../src/state-machine/command.ts";
 import { keptValueBytesMax } from "../../../base/config/memory.ts";
 import { memoryLimitBytes } from "../../../base/runtime/process-limits.ts";
-import type { Principal } from "../access/principal.ts";
-import type { KvContext } from "../context.ts";
 import { fail, failWith } from "../../../replica/consensus/fail.ts";
-import { linearize } from "../../../replica/consensus/propose.ts";
 import type { Replica } from "../../../replica/consensus/replica.ts";
 import { keptBytesOf } from "../../../replica/consensus/write-cost.ts";
+import type { Principal } from "../access/principal.ts";
+import type { KvContext } from "../context.ts";
+import { linearize } from "../../../replica/consensus/propose.ts";
 
 /** What a put is estimated to add to the database besides key and value, as in etcd. */
 const PUT_OVERHEAD_BYTES = 256;

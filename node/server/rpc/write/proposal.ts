@@ -4,13 +4,13 @@ import { EntryKind } from "../../../../src/raft/types.ts";
 import type { Reply } from "../../../../src/state-machine/reply.ts";
 import type { Timeline } from "../../../base/stats/log-timeline.ts";
 import { type Phases, type Trace, writePhases } from "../../../base/stats/request-trace.ts";
-import type { Replica } from "../../../replica/consensus/replica.ts";
-import type { ClientEntry } from "./admit.ts";
-import type { Proposal, ProposalFailure } from "../../../replica/consensus/proposals.ts";
-import { keysCostOf, keptBytesOf } from "../../../replica/consensus/write-cost.ts";
-import { fail } from "../../../replica/consensus/fail.ts";
-import { PROPOSAL_ERRORS } from "../../../replica/consensus/propose.ts";
 import { describeCommand } from "../../../replica/consensus/describe-request.ts";
+import { fail } from "../../../replica/consensus/fail.ts";
+import type { Proposal, ProposalFailure } from "../../../replica/consensus/proposals.ts";
+import { PROPOSAL_ERRORS } from "../../../replica/consensus/propose.ts";
+import type { Replica } from "../../../replica/consensus/replica.ts";
+import { keysCostOf, keptBytesOf } from "../../../replica/consensus/write-cost.ts";
+import type { ClientEntry } from "./admit.ts";
 
 /** Ends a call with the reply of its applied entry. It is not called for replies that are errors. */
 export type Answer = (replica: Replica, call: UnaryCall, reply: Reply) => void;

@@ -2,8 +2,8 @@
 import { API_ERRORS, type ApiError } from "../../../../src/api/api-errors.ts";
 import { AlarmType } from "../../../../src/api/gen/maintenance.ts";
 import { raiseAlarm } from "../../../replica/consensus/raise-alarm.ts";
-import { lacksDiskSpace } from "../../../replica/upkeep/disk-watch.ts";
 import type { Replica } from "../../../replica/consensus/replica.ts";
+import { lacksDiskSpace } from "../../../replica/upkeep/disk-watch.ts";
 
 export class SpaceQuota {
   readonly #replica: Replica;

@@ -1,21 +1,13 @@
 /** The way of a client's write from its arrival to its answer. */
 import type { UnaryCall } from "../../../../src/grpc/service.ts";
-import type { CommandField, Origin, Write } from "../../../../src/state-machine/command.ts";
+import type { CommandField, Origin } from "../../../../src/state-machine/command.ts";
 import type { Replica } from "../../../replica/consensus/replica.ts";
 import type { Guard } from "../access/authorize.ts";
-import type { Principal } from "../access/principal.ts";
 import type { KvContext } from "../context.ts";
 import { admitCommand, admitWrite } from "./admit.ts";
 import { answerWrite } from "./answer.ts";
 import { type Answer, proposeInTurn } from "./proposal.ts";
-
-/** Decodes and validates a request. Returns null if it has ended the call, or has served it as a read. */
-export type DecodeWrite = (
-  context: KvContext,
-  call: UnaryCall,
-  message: Uint8Array,
-  principal: Principal | null,
-) => Write | null;
+import type { DecodeWrite } from "../row.ts";
 
 /**
  * Serves a put, a delete, or a transaction. Each step either passes the write on or ends the call, and each limit belongs to one:

@@ -30,12 +30,12 @@ import { fail, failWith } from "../../../../replica/consensus/fail.ts";
 import { type Forecast, soonest } from "../../../../recorder/quota-forecast.ts";
 import type { WantedRows } from "../../../../recorder/usage.ts";
 import { systemScheduler } from "../../../../base/runtime/scheduler.ts";
+import type { Replica } from "../../../../replica/consensus/replica.ts";
 import { headerOf } from "../../headers.ts";
 import { authRevisionError, type Principal } from "../../access/principal.ts";
 import type { Unary } from "../../row.ts";
 import { answerInSlot } from "../reply-slots.ts";
 import type { ReportContext } from "./context.ts";
-import type { Replica } from "../../../../replica/consensus/replica.ts";
 
 /** If a call's own count takes longer than this, the call is answered from the member's last periodic count, where possible. */
 const OWN_COUNT_TIMEOUT_MS = 1_200;
