@@ -42,7 +42,14 @@ export interface Holder {
   evict(): void;
 }
 
+/** The client of a holder. */
+export interface Reader {
+  /** Changes whenever the client reads anything. A client that is merely slow is not evicted. */
+  readonly readProgress?: number;
+}
+
 interface Stall {
+  readonly reader: Reader;
   progress: number | null;
   readProgress: number;
   /** For how long the client has finished no part. */
@@ -172,9 +179,9 @@ export class MemoryAccount {
     return waiter.caller.ended === true || (waiter.hasRoom?.() ?? this.freeBytes > 0);
   }
 
-  addHolder(holder: Holder): void {
+  addHolder(holder: Holder, reader: Reader = holder): void {
     const times = { stalledMs: 0, unreadMs: 0, compactionMs: 0, setAsideMs: SET_ASIDE_MS };
-    this.#holders.set(holder, { progress: null, readProgress: 0, ...times });
+    this.#holders.set(holder, { reader, progress: null, readProgress: 0, ...times });
     this.#startSweeper();
   }
 
@@ -199,7 +206,8 @@ export class MemoryAccount {
 
   #check(holder: Holder, stall: Stall): void {
     if (holder.delaysCompaction === true) holder.onCompactionWaiting?.();
-    const { progress, readProgress = 0 } = holder;
+    const { progress } = holder;
+    const { readProgress = 0 } = stall.reader;
     if (progress === null || progress !== stall.progress) {
       Object.assign(stall, { progress, readProgress, stalledMs: 0, unreadMs: 0, compactionMs: 0 });
       return;

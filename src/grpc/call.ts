@@ -8,6 +8,7 @@
  * connection keeps counting an abandoned call until the handler answers.
  */
 import type { PeerCertificate } from "node:tls";
+import type { Producer } from "../base/producer.ts";
 import { inflateGzip } from "./receive/compression.ts";
 import type { ConnectionIntake } from "./receive/connection-intake.ts";
 import type { DeadlineEntry } from "./deadlines.ts";
@@ -18,12 +19,18 @@ import { MessageReader, type MessageSink } from "./receive/message-reader.ts";
 import { writeParts } from "./send/long-message.ts";
 import { lostReply, UNFINISHED } from "./send/lost-reply.ts";
 import { headersBlockWith, statusBlock } from "./send/reply-blocks.ts";
+import { type Outlet, ResponseWriter } from "./send/response-writer.ts";
+import type { Backlog } from "./send/backlog.ts";
 import type { UnsentShare } from "./send/unsent-share.ts";
 import { Encoding, type RequestHead, valueIn } from "./receive/request-head.ts";
 import {
   Status,
   type Failure,
+  type Framing,
   type LongMessage,
+  type LongReply,
+  type Message,
+  type PartedMessage,
   type MessageCounts,
   type Method,
   type ReplySource,
@@ -62,6 +69,7 @@ export class Call
   implements
     UnaryCall,
     StreamCall,
+    Outlet,
     StreamConsumer,
     MessageSink,
     DeadlineEntry,
@@ -94,6 +102,7 @@ export class Call
   /** Always false for a streaming call. */
   #wasHandlerCalled = false;
   #isAbandoned = false;
+  #writer: ResponseWriter | null = null;
   /** `#drainedCallback` is called when the stream's queue has shrunk to this many bytes. */
   #drainedAtBytes = 0;
   #drainedCallback: (() => void) | null = null;
@@ -135,6 +144,22 @@ export class Call
 
   set user(user: string) {
     this.#host.user = user;
+  }
+
+  get backlog(): Backlog {
+    return this.#stream.backlog;
+  }
+
+  get unsent(): UnsentShare {
+    return this.#host.unsent;
+  }
+
+  get unreadBytes(): number {
+    return this.#stream.queuedBytes;
+  }
+
+  get windowBytes(): number {
+    return Math.min(this.#stream.sendWindow, this.#stream.host.sendWindow);
   }
 
   get queuedBytes(): number {
@@ -197,7 +222,7 @@ export class Call
     try {
       this.#receiver = this.#method.open(this);
     } catch (error) {
-      this.#onThrown(error);
+      this.onThrown(error);
     }
     // If the service ended the call inside `open`, `#close` found no receiver yet. Its `onClose` must still be called.
     if (this.ended && this.#receiver !== null) engine.defer(this);
@@ -208,13 +233,45 @@ export class Call
     this.#stream.writeHeaders(headersBlockWith(name, value), /* endStream */ false);
   }
 
-  reply(message: Uint8Array): void {
+  reply(message: Message): void {
+    if (this.ended) return this.#onLateAnswer();
+    this.#close(Status.ok);
+    if (message instanceof Uint8Array) this.#stream.writeUnary(message);
+    else this.#stream.writeUnaryParts(message.parts, message.onSent);
+  }
+
+  pull(producer: Producer): void {
+    this.carry(this).pull(producer);
+  }
+
+  write(source: LongReply | LongMessage): void {
+    this.carry(this).write(source);
+  }
+
+  carry(call: Framing): ResponseWriter {
+    return (this.#writer ??= new ResponseWriter(this, call));
+  }
+
+  replyInParts(reply: LongReply): void {
     if (this.ended) {
       this.#onLateAnswer();
-      return;
+      return reply.onDropped();
     }
     this.#close(Status.ok);
-    this.#stream.writeUnary(message);
+    this.#stream.writeParts(reply.size, reply);
+  }
+
+  async sendInParts({ bytes, parts }: PartedMessage): Promise<void> {
+    if (this.messages !== null) this.messages.sent++;
+    this.#stream.writePrefix(bytes);
+    for (const part of parts) {
+      const body = await part.read();
+      if (!this.ended) this.#stream.writeBody(body);
+    }
+  }
+
+  onReservationEnded(): void {
+    this.#stream.host.onQueued(0);
   }
 
   replyWhole(parts: readonly Uint8Array[]): void {
@@ -236,10 +293,11 @@ export class Call
     this.#stream.writeParts(size, source);
   }
 
-  send(message: Uint8Array): void {
+  send(message: Message): void {
     if (this.ended) return;
     if (this.messages !== null) this.messages.sent++;
-    this.#stream.writeMessage(message);
+    if (message instanceof Uint8Array) this.#stream.writeMessage(message);
+    else this.#stream.writeMessageParts(message.parts, message.onSent);
   }
 
   sendParts(parts: readonly Uint8Array[]): void {
@@ -248,7 +306,7 @@ export class Call
     this.#stream.writeMessageParts(parts);
   }
 
-  async sendLong(message: LongMessage): Promise<void> {
+  async sendLong(message: PartedMessage): Promise<void> {
     if (this.ended) return;
     if (this.messages !== null) this.messages.sent++;
     this.#stream.writePrefix(message.bytes);
@@ -336,7 +394,7 @@ export class Call
       try {
         this.#receiver?.onHalfClose();
       } catch (error) {
-        this.#onThrown(error);
+        this.onThrown(error);
       }
     }
   }
@@ -384,6 +442,7 @@ export class Call
   }
 
   onQueueShrunk(): void {
+    this.#writer?.onQueueShrunk();
     const callback = this.#drainedCallback;
     if (callback === null || this.ended || this.queuedBytes > this.#drainedAtBytes) return;
     this.#drainedCallback = null;
@@ -394,7 +453,7 @@ export class Call
     try {
       callback();
     } catch (error) {
-      this.#onThrown(error);
+      this.onThrown(error);
     }
   }
 
@@ -458,7 +517,7 @@ export class Call
       try {
         this.#receiver?.onMessage(message);
       } catch (error) {
-        this.#onThrown(error);
+        this.onThrown(error);
       }
     } else if (this.#wasHandlerCalled) {
       // A second message in the last frame is ignored.
@@ -491,11 +550,11 @@ export class Call
     try {
       this.#method.handle(this, message);
     } catch (error) {
-      this.#onThrown(error);
+      this.onThrown(error);
     }
   }
 
-  #onThrown(error: unknown): void {
+  onThrown(error: unknown): void {
     this.#host.engine.options.onError(error, this.#head.path);
     this.end(Status.internal, "internal server error");
   }
@@ -528,7 +587,8 @@ export class Call
    */
   #abort(status: Status): void {
     const wasHandlerCalled = this.#wasHandlerCalled;
-    const isWaitingForDrain = this.#connectionDrainedCallback !== null;
+    const isWaitingForDrain =
+      this.#connectionDrainedCallback !== null || this.#writer?.awaitsConnection === true;
     this.#close(status);
     if (this.#method.kind !== "unary" || !wasHandlerCalled) return;
     const { onCancel } = this.#method;
@@ -550,6 +610,7 @@ export class Call
   /** Marks the call as ended. Its stream may still have bytes to send. */
   #close(status: Status, text: string = ""): void {
     if (this.#expectedBytes > 0) this.expectReply(-this.#expectedBytes);
+    this.#writer?.close();
     this.ended = true;
     const { engine } = this.#host;
     if (this.deadlineSlot >= 0) engine.deadlines.leave(this);

@@ -5,6 +5,8 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { PeerCertificate } from "node:tls";
+import type { Holder, MemoryAccount } from "../base/memory-account.ts";
+import type { Producer, Stake } from "../base/producer.ts";
 import type { UnsentShare } from "./send/unsent-share.ts";
 
 /** gRPC status codes (grpc/grpc doc/statuscodes.md). */
@@ -41,7 +43,25 @@ export interface MessageCounts {
   sent: number;
 }
 
-/** What unary and streaming calls have in common. After the call has ended, every method does nothing. */
+/**
+ * A message that is at hand. A single buffer is written or copied before `reply` or `send` returns, so that a service can encode
+ * all messages into one shared buffer.
+ */
+export type Message = Uint8Array | UncopiedMessage;
+
+export interface UncopiedMessage {
+  /** The message is their concatenation. They must not change until `onSent`. */
+  readonly parts: readonly Uint8Array[];
+  /** The memory of the parts may be reused. This can be up to a second late, and never comes for parts that were dropped. */
+  readonly onSent?: () => void;
+}
+
+/**
+ * What unary and streaming calls have in common. A service sends a message that is at hand at once, with `reply` or `send`, and
+ * gives a long one to `write`. It does no flow control, but leaves it to `pull` when a response is made.
+ *
+ * After the call has ended, no method sends anything.
+ */
 export interface ServerCall {
   /** `/package.Service/Method`. */
   readonly path: string;
@@ -63,6 +83,8 @@ export interface ServerCall {
    * or absent, the messages are not counted.
    */
   messages?: MessageCounts | null;
+  /** Has the producer make one response as soon as there is room for it. That may be at once, and is if the call has ended. */
+  pull(producer: Producer): void;
   /**
    * Calls back once the socket has sent all that was queued so far, so that the memory of its parts may be reused. The callback
    * can be up to a second late. It never comes for parts that were dropped, nor if the connection is lost.
@@ -113,7 +135,7 @@ export interface ServerCall {
   reconnect?(ageMsMin: number): boolean;
 }
 
-/** Produces a large reply one part at a time, for `UnaryCall.replyParts`. It must limit the memory of its parts itself. */
+/** Produces a large reply one part at a time, and limits the memory of its parts itself. */
 export interface ReplySource {
   /**
    * Returns the next part. Called when the client has window for it. The part must not change until `onSent`. Returns null to end
@@ -121,10 +143,16 @@ export interface ReplySource {
    */
   next(): Uint8Array | null | Promise<Uint8Array | null>;
   readonly failure: Failure;
-  /** The memory of the part may be reused: see `ServerCall.onSent`. */
+  /** The memory of the part may be reused: see `UncopiedMessage.onSent`. */
   onSent(part: Uint8Array): void;
   /** The client has gone before the last part. */
   onDropped(): void;
+}
+
+/** The writer makes the reply a holder of its account. The reply removes itself when it has freed its memory. */
+export interface LongReply extends ReplySource, Holder {
+  readonly size: number;
+  readonly account: MemoryAccount;
 }
 
 export interface UnaryCall extends ServerCall {
@@ -136,11 +164,10 @@ export interface UnaryCall extends ServerCall {
   countKept?(bytes: number): void;
   /** Sends the headers of the reply at once, with this one among them. Does nothing if they were sent. */
   sendHeader(name: string, value: string): void;
-  /**
-   * Sends the reply and status OK. The bytes are written or copied before this returns, so that the service can
-   * encode all replies into one shared buffer.
-   */
-  reply(message: Uint8Array): void;
+  /** Sends the reply and status OK. */
+  reply(message: Message): void;
+  /** Like `reply`, but pulls the parts as the client receives them, so that the reply is never in memory as a whole. */
+  write(reply: LongReply): void;
   /** Like `reply`, but does not copy the message, which is the concatenation of `parts`. They must not change afterwards. */
   replyWhole(parts: readonly Uint8Array[]): void;
   /** Sends a reply of `size` bytes in parts, so that a large one is never in memory as a whole. */
@@ -148,9 +175,15 @@ export interface UnaryCall extends ServerCall {
 }
 
 /** A message of a stream that is read part by part while it is sent, so that it is never in memory as a whole. */
-export interface LongMessage {
+export interface PartedMessage {
   readonly bytes: number;
   readonly parts: readonly MessagePart[];
+}
+
+export interface LongMessage extends PartedMessage {
+  readonly stake: Stake;
+  /** `isWritten` is false if a part could not be read. May never be called if the call ends. */
+  onDone(isWritten: boolean): void;
 }
 
 export interface MessagePart {
@@ -160,19 +193,35 @@ export interface MessagePart {
 }
 
 export interface StreamCall extends ServerCall {
-  /** Queues one message. The bytes are written or copied before this returns. Never blocks; see `queuedBytes`. */
-  send(message: Uint8Array): void;
+  /** Queues one message. Never blocks, so a service that may send without bound does so from a `Producer`. */
+  send(message: Message): void;
+  /** Sends one message as fast as the client reads it. Until it is done, the service must not send another. */
+  write(message: LongMessage): void;
+  /** The bytes that were sent, and that the transport has not taken yet. For reports, and not for flow control. */
+  readonly unreadBytes: number;
+  /**
+   * Gives this stream's writer to a call whose responses travel on the stream. The stream itself must neither pull nor write.
+   */
+  carry(call: Framing): Pick<UnaryCall & StreamCall, "pull" | "write">;
   /** Queues one message in parts, which must not change afterwards. */
   sendParts(parts: readonly Uint8Array[]): void;
   /**
    * Sends one message as fast as the client reads it. Until this resolves, the service must neither send nor wait on the call. It
    * rejects if a part does, and may never settle if the call ends.
    */
-  sendLong(message: LongMessage): Promise<void>;
+  sendLong(message: PartedMessage): Promise<void>;
   /** Bytes queued by `send` that the socket has not taken yet. The service must keep them bounded. */
   readonly queuedBytes: number;
   /** Calls back once, as soon as `queuedBytes` is at most half of `limitBytes`, the caller's own limit for the queue. */
   onDrained(limitBytes: number, callback: () => void): void;
+}
+
+/** How a kind of call puts long messages on its transport. Only its writer uses this. */
+export interface Framing extends Pick<StreamCall, "remoteAddress" | "ended" | "send" | "end"> {
+  /** Answers a unary call, and takes each part when the client can receive it. */
+  replyInParts(reply: LongReply): void;
+  /** Sends a message of a stream, and reads its parts in order. Absent, or returns null, if it can only send whole messages. */
+  sendInParts?(message: PartedMessage): Promise<void> | null;
 }
 
 /** Receives what the client sends on a streaming call. Nothing is called after `onClose`. */

@@ -236,8 +236,8 @@ export class Stream {
     this.#countAndPump(MESSAGE_PREFIX_BYTES + length);
   }
 
-  /** Like `writeMessage`, without a copy: the parts must not change afterwards. */
-  writeMessageParts(parts: readonly Uint8Array[]): void {
+  /** Like `writeMessage`, without a copy: see `UncopiedMessage`. */
+  writeMessageParts(parts: readonly Uint8Array[], onSent?: () => void): void {
     if (this.gone) return;
     this.#ensureHeaders();
     const size = parts.reduce((sum, { length }) => sum + length, 0);
@@ -245,6 +245,7 @@ export class Stream {
     queue.push(prefixOf(size));
     for (const part of parts) if (part.length > 0) queue.push(part);
     this.#countAndPump(MESSAGE_PREFIX_BYTES + size);
+    if (onSent !== undefined) this.onSent(onSent);
   }
 
   /** Begins a message of `size` bytes. */
@@ -255,8 +256,8 @@ export class Stream {
   }
 
   /** Writes one message in parts that must not change afterwards, and ends the stream with OK. */
-  writeUnaryParts(parts: readonly Uint8Array[]): void {
-    this.writeMessageParts(parts);
+  writeUnaryParts(parts: readonly Uint8Array[], onSent?: () => void): void {
+    this.writeMessageParts(parts, onSent);
     this.finish(TRAILERS_OK_BLOCK);
   }
 

@@ -6,12 +6,18 @@
 import type { PeerCertificate } from "node:tls";
 import type { MethodSpec } from "../../../src/api/method.ts";
 import { copyBytes } from "../../../src/base/bytes.ts";
+import type { Producer } from "../../../src/base/producer.ts";
+import { type Outlet, ResponseWriter } from "../../../src/grpc/send/response-writer.ts";
 import { readParts, takeRoom } from "../../../src/grpc/send/long-message.ts";
 import { type UnsentShare, StreamShare } from "../../../src/grpc/send/unsent-share.ts";
 import {
   Status,
   type CallObserver,
+  type Framing,
   type LongMessage,
+  type LongReply,
+  type Message,
+  type PartedMessage,
   type MessageCounts,
   type Method,
   type Router,
@@ -21,6 +27,7 @@ import {
   type UnaryCall,
   type StreamReceiver,
 } from "../../../src/grpc/service.ts";
+import { copyMessage } from "./copy-message.ts";
 import { PartedReply, toCallError } from "./local-parts.ts";
 
 /** The client that a call is made for. A `ServerCall` can be passed, even after it has ended. */
@@ -40,7 +47,7 @@ export interface LocalListener {
   /** Takes the place of `onMessage` for a reply that comes in parts. Only a unary call needs it. */
   onParts?(reply: PartedReply): void;
   /** Takes the place of `onMessage` for `StreamCall.sendLong`, and settles like it. Without it, the parts are joined. */
-  onLongMessage?(message: LongMessage): Promise<void>;
+  onLongMessage?(message: PartedMessage): Promise<void>;
   /** Called exactly once, unless the caller canceled. `openStream` may call it before it returns. */
   onEnd(status: Status, text: string): void;
 }
@@ -133,7 +140,12 @@ export class LocalCalls {
   openStream(caller: Caller, path: string, listener: LocalListener): LocalStream {
     const call = this.#begin(caller, path, listener);
     call.start(null);
-    return call;
+    return {
+      write: (message) => call.receive(message),
+      halfClose: () => call.halfClose(),
+      consumed: (bytes) => call.consumed(bytes),
+      cancel: (status) => call.cancel(status),
+    };
   }
 
   #begin(caller: Caller, path: string, listener: LocalListener): LocalCall {
@@ -150,7 +162,8 @@ export class LocalCalls {
  * Every end goes through `#close`. There is no socket, so the bytes that count as queued are those that the listener has not
  * consumed yet. A method that waits for its queue to drain therefore waits for the listener.
  */
-class LocalCall implements UnaryCall, StreamCall, LocalStream {
+class LocalCall implements UnaryCall, StreamCall, Outlet {
+  readonly backlog = null;
   context: unknown = null;
   user = "";
   messages: MessageCounts | null = null;
@@ -170,6 +183,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   #unconsumedBytes = 0;
   /** Those bytes and the expected ones in the caller's share, if it has one. */
   readonly #share: StreamShare | null;
+  #writer: ResponseWriter | null = null;
   #expectedBytes = 0;
   #isSendingLong = false;
   /** `#onDrained` is called once `#unconsumedBytes` has fallen to this. */
@@ -196,6 +210,19 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
 
   get hasClientLeft(): boolean {
     return this.#caller.parent?.ended === true;
+  }
+
+  get unsent(): UnsentShare | null {
+    return this.#caller.unsent ?? null;
+  }
+
+  get unreadBytes(): number {
+    return this.#unconsumedBytes;
+  }
+
+  /** The listener takes a message or a part of any size, once it is done with the previous one. */
+  get windowBytes(): number {
+    return this.#unconsumedBytes > 0 || (this.#writer?.partBytes ?? 0) > 0 ? 0 : Infinity;
   }
 
   get queuedBytes(): number {
@@ -242,7 +269,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     return this.#caller.header(name);
   }
 
-  /** Runs the method. `request` is null for a stream, whose requests come through `write`. */
+  /** Runs the method. `request` is null for a stream, whose requests come through `receive`. */
   start(request: Uint8Array | null): void {
     const method = this.#method;
     if (method === null) {
@@ -264,8 +291,36 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   /** Does nothing, because the JSON API answers with a body alone. */
   sendHeader(): void {}
 
-  reply(message: Uint8Array): void {
-    if (!this.ended) this.#replyWithoutCopy(copyBytes(message));
+  reply(message: Message): void {
+    if (!this.ended) this.#replyWithoutCopy(copyMessage(message));
+  }
+
+  pull(producer: Producer): void {
+    this.carry(this).pull(producer);
+  }
+
+  write(source: LongReply | LongMessage): void {
+    this.carry(this).write(source);
+  }
+
+  carry(call: Framing): ResponseWriter {
+    return (this.#writer ??= new ResponseWriter(this, call));
+  }
+
+  replyInParts(reply: LongReply): void {
+    if (this.ended) reply.onDropped();
+    else this.#replyInParts(reply.size, reply);
+  }
+
+  sendInParts(message: PartedMessage): Promise<void> | null {
+    if (this.#listener.onLongMessage === undefined) return null;
+    if (this.messages !== null) this.messages.sent++;
+    return this.#listener.onLongMessage(message);
+  }
+
+  onThrown(error: unknown): void {
+    this.#options.onError(error, this.path);
+    this.end(Status.internal, "internal server error");
   }
 
   replyWhole(parts: readonly Uint8Array[]): void {
@@ -277,15 +332,15 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     this.#replyInParts(size, source);
   }
 
-  send(message: Uint8Array): void {
-    if (!this.ended) this.#sendWithoutCopy(copyBytes(message));
+  send(message: Message): void {
+    if (!this.ended) this.#sendWithoutCopy(copyMessage(message));
   }
 
   sendParts(parts: readonly Uint8Array[]): void {
     if (!this.ended) this.#sendWithoutCopy(Buffer.concat(parts));
   }
 
-  async sendLong(message: LongMessage): Promise<void> {
+  async sendLong(message: PartedMessage): Promise<void> {
     if (this.ended) return;
     if (this.#listener.onLongMessage === undefined)
       return this.sendParts(await readParts(this, message));
@@ -334,7 +389,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     this.#listener.onEnd(status, text);
   }
 
-  write(message: Uint8Array): void {
+  receive(message: Uint8Array): void {
     if (this.ended) return;
     if (this.messages !== null) this.messages.received++;
     this.#runGuarded(() => this.#receiver?.onMessage(message));
@@ -347,6 +402,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   consumed(bytes: number): void {
     this.#unconsumedBytes -= bytes;
     this.#share?.add(-bytes);
+    this.#writer?.onQueueShrunk();
     const callback = this.#onDrained;
     if (callback === null || this.ended || this.#unconsumedBytes > this.#drainedBytesMax) return;
     this.#onDrained = null;
@@ -376,6 +432,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
 
   #close(status: Status, text: string = ""): void {
     this.expectReply(-this.#expectedBytes);
+    this.#writer?.close();
     this.ended = true;
     this.#onDrained = null;
     this.#closeReceiver();
@@ -398,8 +455,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     try {
       run();
     } catch (error) {
-      this.#options.onError(error, this.path);
-      this.end(Status.internal, "internal server error");
+      this.onThrown(error);
     }
   }
 }

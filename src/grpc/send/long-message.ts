@@ -1,5 +1,5 @@
-/** Reads the parts of a `LongMessage` only when its call has room for them. */
-import type { LongMessage, StreamCall } from "../service.ts";
+/** Reads the parts of a `PartedMessage` only when its call has room for them. */
+import type { PartedMessage, StreamCall } from "../service.ts";
 
 /** The next part is read once at most half of this is still queued, so that the socket stays busy meanwhile. */
 const QUEUED_BYTES_MAX = 128 * 1024;
@@ -7,7 +7,7 @@ const QUEUED_BYTES_MAX = 128 * 1024;
 /** Passes each part to `write`, as fast as the client reads. May never settle if the call ends. */
 export async function writeParts(
   call: StreamCall,
-  { parts }: LongMessage,
+  { parts }: PartedMessage,
   write: (part: Uint8Array) => void,
 ): Promise<void> {
   for (const part of parts) {
@@ -19,7 +19,10 @@ export async function writeParts(
 }
 
 /** Resolves with all parts, for a call that can only send whole messages. May never settle if the call ends. */
-export function readParts(call: StreamCall, { bytes, parts }: LongMessage): Promise<Uint8Array[]> {
+export function readParts(
+  call: StreamCall,
+  { bytes, parts }: PartedMessage,
+): Promise<Uint8Array[]> {
   return withRoom(call, bytes, async () => {
     const all: Uint8Array[] = [];
     for (const part of parts) all.push(await part.read());

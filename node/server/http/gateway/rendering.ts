@@ -3,7 +3,7 @@
  * each reply is one line of the form `{"result":…}`. As in etcd, HTML characters are escaped only in such lines.
  */
 import type { AnyMessage } from "../../../../src/api/method.ts";
-import type { LongMessage } from "../../../../src/grpc/service.ts";
+import type { PartedMessage } from "../../../../src/grpc/service.ts";
 import { systemScheduler } from "../../../base/runtime/scheduler.ts";
 import type { Exchange } from "./exchange.ts";
 import { encodeJson, encodeJsonParts } from "./json-encode.ts";
@@ -21,7 +21,7 @@ export interface LongJson {
 
 type Client = Pick<Exchange, "stream" | "caller">;
 
-export function toLongJson(type: AnyMessage, message: Uint8Array | LongMessage): LongJson {
+export function toLongJson(type: AnyMessage, message: Uint8Array | PartedMessage): LongJson {
   const isWhole = message instanceof Uint8Array;
   return {
     type,

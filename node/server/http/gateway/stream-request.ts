@@ -10,7 +10,7 @@ import type { AnyMethod } from "../../../../src/api/method.ts";
 import { assertDefined } from "../../../../src/base/assert.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
 import type { Timer } from "../../../../src/base/timer.ts";
-import { Status, type HttpReceiver, type LongMessage } from "../../../../src/grpc/service.ts";
+import { Status, type HttpReceiver, type PartedMessage } from "../../../../src/grpc/service.ts";
 import { UNFINISHED } from "../../../../src/grpc/send/lost-reply.ts";
 import { type LocalStream, SHORT_BYTES_MAX } from "../../rpc/local-call.ts";
 import { startDeadline } from "./deadline.ts";
@@ -24,7 +24,7 @@ import { encodeRequest, textSizeMax } from "./request-message.ts";
 
 /** A reply that is read while it is written. `resolve` tells the call that it may send again. */
 interface LongReply {
-  readonly message: LongMessage;
+  readonly message: PartedMessage;
   resolve(): void;
 }
 

@@ -13,11 +13,15 @@ import {
   type StreamPosition,
   streamPosition,
 } from "../../../../src/api/gen/peer.ts";
-import { copyBytes } from "../../../../src/base/bytes.ts";
+import { paceOf, type Producer } from "../../../../src/base/producer.ts";
 import { readParts } from "../../../../src/grpc/send/long-message.ts";
 import { lostReply } from "../../../../src/grpc/send/lost-reply.ts";
 import {
+  type Framing,
   type LongMessage,
+  type LongReply,
+  type Message,
+  type PartedMessage,
   type ReplySource,
   Status,
   type StreamCall,
@@ -25,9 +29,10 @@ import {
 } from "../../../../src/grpc/service.ts";
 import type { Replica } from "../../../replica/consensus/replica.ts";
 import { withChecksum } from "../../../replica/peer/checksum.ts";
+import { copyMessage } from "../copy-message.ts";
 
-/** The next part of a reply waits while more than this is queued for the peer. */
-const QUEUED_BYTES_MAX = 64 * 1024;
+/** The next part of a reply waits while much is queued for the peer. */
+const PARTS_PACE = paceOf(64 * 1024);
 /**
  * The messages of one iteration of the event loop share a response up to this size, because each response costs the peer more
  * than its bytes do.
@@ -39,7 +44,7 @@ export const REVISION_BYTES_MAX: number = 4 * 1024 * 1024;
 export const REVISION_TOO_LARGE =
   "the member is impaired, and the events of one revision are too large to be forwarded: list the keys again, and watch from there";
 
-export class ForwardedCall implements UnaryCall, StreamCall {
+export class ForwardedCall implements UnaryCall, StreamCall, Framing {
   /** What the peer has sent about the call: its method, its client, and where a moved stream continues. */
   readonly head: ForwardHead;
   context: unknown = null;
@@ -58,8 +63,8 @@ export class ForwardedCall implements UnaryCall, StreamCall {
   readonly #member: Pick<Replica, "machine">;
   #batch: Uint8Array[] = [];
   #batchBytes = 0;
-  /** Resumes a reply that is sent in parts and waits for the queue to the peer to shrink; null if none is waiting. */
-  #resumeReply: (() => void) | null = null;
+  /** The reply whose next part waits for the queue to the peer to shrink; null if none does. */
+  #waitingReply: ReplySource | null = null;
 
   constructor(carrier: StreamCall, head: ForwardHead, member: Pick<Replica, "machine">) {
     this.#carrier = carrier;
@@ -85,6 +90,10 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     return certificateName === ""
       ? null
       : ({ subject: { CN: certificateName } } as PeerCertificate);
+  }
+
+  get unreadBytes(): number {
+    return this.#carrier.unreadBytes;
   }
 
   get queuedBytes(): number {
@@ -148,28 +157,40 @@ export class ForwardedCall implements UnaryCall, StreamCall {
   }
 
   /** All encoders share one buffer, so the message is copied before the response is encoded. */
-  send(message: Uint8Array): void {
-    this.#addToBatch(copyBytes(message));
+  send(message: Message): void {
+    this.#addToBatch(copyMessage(message));
   }
 
   sendParts(parts: readonly Uint8Array[]): void {
     this.#addToBatch(Buffer.concat(parts));
   }
 
-  async sendLong(message: LongMessage): Promise<void> {
+  async sendLong(message: PartedMessage): Promise<void> {
     this.sendParts(await readParts(this, message));
   }
 
-  reply(message: Uint8Array): void {
-    this.replyWhole([message]);
+  pull(producer: Producer): void {
+    this.carry(this).pull(producer);
+  }
+
+  write(source: LongReply & LongMessage): void {
+    this.carry(this).write(source);
+  }
+
+  carry(call: Framing): ReturnType<StreamCall["carry"]> {
+    return this.#carrier.carry(call);
+  }
+
+  reply(message: Message): void {
+    const parts = message instanceof Uint8Array ? [message] : message.parts;
+    const size = parts.reduce((sum, { length }) => sum + length, 0);
+    if (!this.#maybeDecline(size)) this.finish({ messages: [copyMessage(message)] });
   }
 
   replyWhole(parts: readonly Uint8Array[]): void {
-    const size = parts.reduce((sum, { length }) => sum + length, 0);
-    if (!this.#maybeDecline(size)) this.finish({ messages: [Buffer.concat(parts)] });
+    this.reply({ parts });
   }
 
-  /** Announces a reply of `size` bytes, and then sends its parts as fast as the peer receives them. */
   replyParts(size: number, source: ReplySource): void {
     if (this.#maybeDecline(size)) return source.onDropped();
     this.isAnswered = true;
@@ -178,6 +199,11 @@ export class ForwardedCall implements UnaryCall, StreamCall {
       source.onDropped();
       this.end(Status.internal, "internal server error");
     });
+  }
+
+  /** Announces the size of the reply, and then sends its parts as fast as the peer receives them. */
+  replyInParts(reply: LongReply): void {
+    this.replyParts(reply.size, reply);
   }
 
   end(status: Status, text: string): void {
@@ -193,7 +219,7 @@ export class ForwardedCall implements UnaryCall, StreamCall {
 
   /** Called when the peer's stream has closed. */
   onClosed(): void {
-    this.#resumeReply?.();
+    this.#waitingReply?.onDropped();
   }
 
   /** Ends the call without its reply if the peer has no room for `size` bytes, and returns whether it did. */
@@ -228,7 +254,9 @@ export class ForwardedCall implements UnaryCall, StreamCall {
 
   async #sendParts(totalBytes: number, source: ReplySource): Promise<void> {
     for (let sentBytes = 0; sentBytes < totalBytes;) {
-      if (this.queuedBytes > QUEUED_BYTES_MAX) await this.#drained();
+      this.#waitingReply = source;
+      await new Promise((produce) => this.pull({ pace: PARTS_PACE, produce }));
+      this.#waitingReply = null;
       // There is no part if the call has ended, or if the source gives the reply up.
       const part = this.ended ? null : await source.next();
       if (part === null) {
@@ -241,14 +269,5 @@ export class ForwardedCall implements UnaryCall, StreamCall {
       source.onSent(part);
     }
     this.#carrier.end(Status.ok, "");
-  }
-
-  async #drained(): Promise<void> {
-    if (this.ended) return;
-    await new Promise<void>((resolve) => {
-      this.#resumeReply = resolve;
-      this.#carrier.onDrained(QUEUED_BYTES_MAX, resolve);
-    });
-    this.#resumeReply = null;
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { Holder } from "../../../../src/base/memory-account.ts";
 import { UNREAD } from "../../../../src/grpc/send/lost-reply.ts";
-import type { LongMessage, MessagePart, StreamCall } from "../../../../src/grpc/service.ts";
+import type { PartedMessage, MessagePart, StreamCall } from "../../../../src/grpc/service.ts";
 import type { PackedEvents } from "../../../../src/mvcc/watch/packed-events.ts";
 import { API_ERRORS } from "../../../../src/api/api-errors.ts";
 import type { Accounts } from "../../../base/config/memory.ts";
@@ -92,7 +92,7 @@ export class WatchOutbox implements Holder {
     this.#onEmpty();
   }
 
-  #toLong(events: PackedEvents, { head, chunks }: PackedMessage): LongMessage {
+  #toLong(events: PackedEvents, { head, chunks }: PackedMessage): PartedMessage {
     const parts = chunks.map((chunk): MessagePart => {
       const read = async (): Promise<Uint8Array> => {
         await systemScheduler.turn(this.#call);

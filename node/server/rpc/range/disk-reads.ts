@@ -4,8 +4,8 @@
  */
 import type { Caller } from "../../../../src/base/fair-queue.ts";
 import type { MemoryAccount } from "../../../../src/base/memory-account.ts";
+import type { Room } from "../../../../src/base/producer.ts";
 import { ConnectionShare } from "../../../../src/grpc/connection-share.ts";
-import type { ServerCall } from "../../../../src/grpc/service.ts";
 
 /** The initial value of `expectedBytes`. It starts high, because the first replies may be large. */
 const EXPECTED_BYTES_START = 1024 * 1024;
@@ -21,14 +21,14 @@ export class DiskReads {
     this.#account = account;
   }
 
-  /** Counts a read, also toward the backpressure of its connection, until the returned function is called. */
-  beginRead(call: Caller & Pick<ServerCall, "expectReply">): () => void {
+  /** Counts a read, also in the room of its call, until the returned function is called. */
+  beginRead(call: Caller, room: Room): () => void {
     const share = new ConnectionShare(this.#account, call);
     const bytes = this.expectedBytes;
-    call.expectReply(bytes);
+    room.reserve(bytes);
     share.add(bytes);
     return () => {
-      call.expectReply(-bytes);
+      room.reserve(-bytes);
       share.close();
     };
   }

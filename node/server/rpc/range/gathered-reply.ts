@@ -14,7 +14,6 @@ export function replyGathered(call: UnaryCall, append: (writer: Writer) => void)
   writer.keepLongFieldsApart();
   append(writer);
   const { size } = writer;
-  if (writer.isWhole) call.reply(writer.finish());
-  else call.replyWhole(writer.finishParts());
+  call.reply(writer.isWhole ? writer.finish() : { parts: writer.finishParts() });
   return size;
 }

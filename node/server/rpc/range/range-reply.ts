@@ -19,12 +19,13 @@ import { assert } from "../../../../src/base/assert.ts";
 import { giveBuffer, takeBuffer } from "../../../../src/base/buffer-pool.ts";
 import { EMPTY } from "../../../../src/base/bytes.ts";
 import type { Caller } from "../../../../src/base/fair-queue.ts";
-import type { Holder } from "../../../../src/base/memory-account.ts";
+import type { MemoryAccount } from "../../../../src/base/memory-account.ts";
+import type { Room } from "../../../../src/base/producer.ts";
 import { ConnectionShare } from "../../../../src/grpc/connection-share.ts";
 import { UNREAD } from "../../../../src/grpc/send/lost-reply.ts";
 import {
   type Failure,
-  type ReplySource,
+  type LongReply,
   Status,
   type UnaryCall,
 } from "../../../../src/grpc/service.ts";
@@ -56,15 +57,18 @@ export interface Reread {
   fill(rows: RowFields, pin: Pin): unknown;
 }
 
-export class RangeReply implements Holder, ReplySource {
+export class RangeReply implements LongReply {
+  readonly account: MemoryAccount;
   rows: RowFields;
+  size = 0;
   /** See `ReplySource`. */
   failure: Failure = FAILED;
   readonly #context: KvContext;
   readonly #call: UnaryCall;
+  readonly #room: Room;
   readonly #store: Store;
   readonly #share: ConnectionShare;
-  /** The room that the reply had when it began. */
+  /** The room that the reply had in its account when it began. */
   readonly #roomBytes: number;
   #reread: Reread | null = null;
   /** The fields before the rows, until the connection has taken them. */
@@ -85,11 +89,13 @@ export class RangeReply implements Holder, ReplySource {
   #work: Promise<unknown> | null = null;
   #isReleased = false;
 
-  constructor(context: KvContext, call: UnaryCall, expectedBytes: number) {
+  constructor(context: KvContext, call: UnaryCall, room: Room, expectedBytes: number) {
+    this.account = context.memory.responses;
     this.#context = context;
     this.#call = call;
+    this.#room = room;
     this.#store = context.replica.machine.store;
-    this.#share = new ConnectionShare(context.memory.responses, call);
+    this.#share = new ConnectionShare(this.account, call);
     this.#roomBytes = this.#share.roomBytes;
     this.#expectedBytes = expectedBytes;
     this.rows = this.#newRows(call);
@@ -107,10 +113,6 @@ export class RangeReply implements Holder, ReplySource {
 
   get progress(): number | null {
     return this.#work === null ? this.#passedBytes : null;
-  }
-
-  get readProgress(): number {
-    return this.#call.readProgress ?? 0;
   }
 
   /** Also true for a store that a snapshot has replaced, because its rows would keep its whole index in memory. */
@@ -168,7 +170,7 @@ export class RangeReply implements Holder, ReplySource {
     this.#isReleased = true;
     this.failure = failure;
     this.#reread = null;
-    this.#context.memory.responses.removeHolder(this);
+    this.account.removeHolder(this);
     // A read in progress still needs the pin.
     if (this.#work === null) this.#unpin();
     this.#freeRows();
@@ -188,16 +190,15 @@ export class RangeReply implements Holder, ReplySource {
 
   /** Reads the remaining rows into memory if they fit, so that a slow client does not keep the disk from being freed. */
   onCompactionWaiting(): void {
-    const { responses } = this.#context.memory;
     const bytes = this.#rowBytes - this.#passedBytes;
     if (this.#store.isClosed) this.abort(STORE_REPLACED);
-    else if (this.#work === null && bytes <= responses.freeBytes)
+    else if (this.#work === null && bytes <= this.account.freeBytes)
       this.#beginWork(this.#readRemainingRows(bytes));
   }
 
   /**
    * Sends the head, which has all fields except the rows, and the `first` part. A small reply is copied into one buffer, a reply
-   * with one part is sent at once, and any other reply is sent part by part. So is every reply that meets backpressure, which
+   * with one part is sent at once, and any other reply is sent part by part. So is every reply on a congested connection, which
    * keeps it in its account until the client reads it.
    */
   #begin({ revision, more, count }: RangeSummary, first: Buffer | null): void {
@@ -206,8 +207,8 @@ export class RangeReply implements Holder, ReplySource {
     const call = this.#call;
     const isSentAtOnce =
       rows.areAllTaken &&
-      !call.hasBackpressure &&
-      rows.bytes <= Math.max(COPIED_BYTES_MAX, call.roomBytes);
+      !this.#room.isCongested &&
+      rows.bytes <= Math.max(COPIED_BYTES_MAX, this.#room.bytes);
     const isSmall = isSentAtOnce && rows.bytes <= COPIED_BYTES_MAX;
     const { ids, raftTerm } = this.#context.replica.header(revision);
     const writer = openWriter();
@@ -221,8 +222,7 @@ export class RangeReply implements Holder, ReplySource {
       this.abort();
     } else if (isSentAtOnce) {
       // `first` is the only part.
-      call.replyWhole([Buffer.from(writer.finish()), first]);
-      call.onSent(() => giveBuffer(first));
+      call.reply({ parts: [Buffer.from(writer.finish()), first], onSent: () => giveBuffer(first) });
       this.abort();
     } else this.#sendParts(writer.finish(), first);
   }
@@ -235,8 +235,8 @@ export class RangeReply implements Holder, ReplySource {
     // The pool's buffers can be much larger than a short reply.
     this.#expectedBytes = this.#head.buffer.byteLength + first.buffer.byteLength;
     this.#count();
-    this.#context.memory.responses.addHolder(this);
-    this.#call.replyParts(head.length + this.#rowBytes, this);
+    this.size = head.length + this.#rowBytes;
+    this.#call.write(this);
   }
 
   /** Takes the next part from `rows`. It counts toward `#queuedBytes` until `#passOn` gives it to the connection. */
@@ -269,13 +269,12 @@ export class RangeReply implements Holder, ReplySource {
   }
 
   async #restoreInTurn(): Promise<void> {
-    const { responses } = this.#context.memory;
     const { promise, resolve } = Promise.withResolvers<void>();
     const bytes = this.#aside?.bytes ?? 0;
     // The last part has been sent. If it still counted, the reply could wait for itself.
     this.#sendingBytes = 0;
     this.#count();
-    new ConnectionShare(responses, this.#asCaller()).awaitRoom(bytes, () => {
+    new ConnectionShare(this.account, this.#asCaller()).awaitRoom(bytes, () => {
       this.rows = this.#newRows(this.#asCaller());
       this.#expectedBytes = bytes;
       this.#count();

@@ -11,6 +11,12 @@ import { encodeRangeStreamHead } from "../../../../src/api/fast-encoders.ts";
 import { decodeRangeRequest } from "../../../../src/api/gen/kv.ts";
 import { checkRangeStream } from "../../../../src/api/validate.ts";
 import { copyBytes, type Key } from "../../../../src/base/bytes.ts";
+import {
+  ONE_AT_A_TIME,
+  type Pace,
+  type Producer,
+  type Room,
+} from "../../../../src/base/producer.ts";
 import { ConnectionShare } from "../../../../src/grpc/connection-share.ts";
 import { Status, type StreamCall } from "../../../../src/grpc/service.ts";
 import type { RangeQuery, RangeSummary, RevisionError } from "../../../../src/mvcc/range.ts";
@@ -38,10 +44,23 @@ const NO_ROWS: Batch = {
   isLast: true,
   keyAfterLimit: null,
 };
-/** The next message is read once at most this many bytes are still queued, so that the socket stays busy meanwhile. */
-const WAITING_BYTES_MAX = 256 * 1024;
+/**
+ * The next message is read while some of the last one is still queued, so that the socket stays busy meanwhile. On a congested
+ * connection, other streams keep it busy, and queuing ahead would only take the room that watchers need.
+ */
+const PACE: Pace = {
+  queuedBytesMax: 256 * 1024,
+  resumeBytes: 256 * 1024,
+  ifCongested: ONE_AT_A_TIME,
+};
 /** Rows that were read ahead are released if the client has received nothing for this long. */
 const PAUSE_MS = 1_000;
+
+interface Reservation {
+  readonly room: Room;
+  readonly rows: number;
+  readonly bytes: number;
+}
 
 export class RangeStream implements RequestStream {
   readonly #context: KvContext;
@@ -124,18 +143,14 @@ export class RangeStream implements RequestStream {
       config.maxRequestBytes,
     );
     for (let rowsMax = FIRST_MESSAGE_ROWS; ;) {
-      while (this.#call.roomBytes < rowBytes)
-        await this.#pause(reader, (resume) => this.#call.onRoom(rowBytes, resume));
-      rowsMax = Math.min(rowsMax, Math.floor(this.#call.roomBytes / rowBytes));
-      const expectedBytes = rowsMax * rowBytes;
-      this.#call.expectReply(expectedBytes);
+      const { room, rows, bytes } = await this.#reserve(reader, rowsMax, rowBytes);
       // The revision is checked before each message, so that a compaction ends the stream as in etcd. Rows that were read ahead
       // stay readable after a compaction, so taking them would not reveal it. Before the first read, `reader.revision` is 0,
       // which stands for the newest revision.
       const readRevision = query.revision > 0 ? query.revision : reader.revision;
       const revisionError = machine.store.revisionError(readRevision);
-      const batch = revisionError ?? (await reader.take(rowsMax, aheadBytesOf(share, memory)));
-      this.#call.expectReply(-expectedBytes);
+      const batch = revisionError ?? (await reader.take(rows, aheadBytesOf(share, memory)));
+      room.reserve(-bytes);
       if (failIfAuthChanged(this.#replica, this.#call, principal)) return;
       if (batch.kind !== "batch") {
         failRevision(this.#call, batch);
@@ -153,13 +168,9 @@ export class RangeStream implements RequestStream {
         if (keysBeyondLimit !== null) this.#finish(batch, revision, sentRows + keysBeyondLimit);
         return;
       }
-      this.#send(batch);
-      rowsMax = this.#nextRowCount(rowsMax, batch.bytes);
+      this.#send(batch, encodeRangeStreamHead(batch.bytes, null));
+      rowsMax = this.#nextRowCount(room, rows, batch.bytes);
       rowBytes = Math.ceil(batch.bytes / batch.rows);
-      // With backpressure, other streams keep the socket busy. Queuing ahead would only take the room that watchers need.
-      const waitingBytes = this.#call.hasBackpressure ? 0 : WAITING_BYTES_MAX;
-      // `onDrained` calls back when the queue has shrunk to half of its argument.
-      await this.#pause(reader, (resume) => this.#call.onDrained(2 * waitingBytes, resume));
     }
   }
 
@@ -183,22 +194,15 @@ export class RangeStream implements RequestStream {
     return null;
   }
 
-  #send(batch: Batch): void {
-    const { parts, bytes } = batch;
-    this.#call.sendParts([copyBytes(encodeRangeStreamHead(bytes, null)), ...parts]);
-    this.#call.onSent(() => freeBatch(batch));
+  #send(batch: Batch, head: Uint8Array): void {
+    this.#call.send({ parts: [copyBytes(head), ...batch.parts], onSent: () => freeBatch(batch) });
   }
 
   /** Sends the last message, the only one with the header and the count, and ends the call. */
   #finish(batch: Batch, revision: number, count: number): void {
-    const { parts, bytes, keyAfterLimit } = batch;
-    const end = {
-      header: this.#replica.header(revision),
-      more: keyAfterLimit !== null,
-      count,
-    };
-    this.#call.sendParts([copyBytes(encodeRangeStreamHead(bytes, end)), ...parts]);
-    this.#call.onSent(() => freeBatch(batch));
+    const { bytes, keyAfterLimit } = batch;
+    const end = { header: this.#replica.header(revision), more: keyAfterLimit !== null, count };
+    this.#send(batch, encodeRangeStreamHead(bytes, end));
     this.#call.end(Status.ok, "");
   }
 
@@ -208,25 +212,43 @@ export class RangeStream implements RequestStream {
    * - While much is queued for slow clients, `messageBytesOf` allows less than that size. For example, if 100 rows took 1 MB
    *   and 200 kB are allowed, the next message has 20 rows.
    */
-  #nextRowCount(rows: number, bytes: number): number {
+  #nextRowCount(room: Room, rows: number, bytes: number): number {
     const targetBytes = this.#replica.config.maxRequestBytes;
     let next = rows;
     if (bytes < targetBytes / 2) next *= 2;
     else if (bytes > targetBytes * 2) next = Math.floor(next / 2);
-    const allowedBytes = messageBytesOf(this.#context.memory, this.#call.hasBackpressure);
+    const allowedBytes = messageBytesOf(this.#context.memory, room.isCongested);
     if (allowedBytes < targetBytes)
       next = Math.min(next, Math.floor((rows * allowedBytes) / bytes));
     return Math.max(1, next);
   }
 
-  /** Resolves in the client's next turn after `wait` has called back, which it never does if the call ends. */
-  #pause(reader: ReadAhead, wait: (resume: () => void) => void): Promise<void> {
-    return new Promise((resolve) => {
-      const releaseTimer = setTimeout(() => reader.release(), PAUSE_MS);
-      wait(() => {
-        clearTimeout(releaseTimer);
-        systemScheduler.onTurn(this.#call, resolve);
-      });
-    });
+  /**
+   * Reserves room for a message of at least one row, and of at most `rowsMax`. Each message but the first waits for the client's
+   * turn. Never settles if the call ends.
+   */
+  #reserve(reader: ReadAhead, rowsMax: number, rowBytes: number): Promise<Reservation> {
+    const call = this.#call;
+    const { promise, resolve } = Promise.withResolvers<Reservation>();
+    let releaseTimer: NodeJS.Timeout | undefined;
+    const pull = (): void => (call.ended ? undefined : call.pull(producer));
+    const onWaited = (): void => {
+      clearTimeout(releaseTimer);
+      systemScheduler.onTurn(call, pull);
+    };
+    const producer: Producer = {
+      pace: PACE,
+      neededBytes: rowBytes,
+      onWait: () => void (releaseTimer = setTimeout(() => reader.release(), PAUSE_MS)),
+      onWaited,
+      produce: (room) => {
+        const rows = Math.min(rowsMax, Math.floor(room.bytes / rowBytes));
+        room.reserve(rows * rowBytes);
+        resolve({ room, rows, bytes: rows * rowBytes });
+      },
+    };
+    if (reader.revision === 0) pull();
+    else systemScheduler.onTurn(call, pull);
+    return promise;
   }
 }

@@ -5,10 +5,10 @@
  *
  * | the range | is answered | limited by |
  * | --- | --- | --- |
- * | is short, and needs no disk | at once | the backpressure of its connection |
+ * | is short, and needs no disk | at once | the queue of its connection |
  * | is short, and needs the disk | after one read | the same, and `DiskReads` |
- * | is large | in parts of one message (range-reply.ts) | backpressure and `responses` |
- * | comes by KV.RangeStream | in many messages (range-stream.ts, read-ahead.ts) | backpressure, and response-sizes.ts |
+ * | is large | in parts of one message (range-reply.ts) | that queue, and `responses` |
+ * | comes by KV.RangeStream | in many messages (range-stream.ts, read-ahead.ts) | its own queue, and response-sizes.ts |
  * | is part of a transaction | with all its operations (read-txn.ts, txn-response.ts) | `responses`, if it is large |
  */
 import { API_ERRORS } from "../../../../src/api/api-errors.ts";
@@ -20,7 +20,8 @@ import {
   encodeRangeResponseRaw,
 } from "../../../../src/api/fast-encoders.ts";
 import { toKey } from "../../../../src/base/bytes.ts";
-import { ConnectionShare } from "../../../../src/grpc/connection-share.ts";
+import type { MemoryAccount } from "../../../../src/base/memory-account.ts";
+import type { Producer, Room } from "../../../../src/base/producer.ts";
 import type { ServerCall, UnaryCall } from "../../../../src/grpc/service.ts";
 import { toRangeEnd } from "../../../../src/state-machine/range-end.ts";
 import {
@@ -115,23 +116,6 @@ function isPositionQuery({ key, end, countOnly }: RangeQuery): boolean {
   return countOnly && end === null && key === "\0";
 }
 
-/** Describes a serializable range that could not be answered at once, in case it is logged as a slow request. */
-class SerializableRangeTrace implements Trace {
-  readonly #query: RangeQuery;
-
-  constructor(query: RangeQuery) {
-    this.#query = query;
-  }
-
-  describe(): object {
-    return { ...describeRange(this.#query), serializable: true };
-  }
-
-  phases(_timeline: Timeline, startMs: number, endMs: number): Phases {
-    return { read: endMs - startMs };
-  }
-}
-
 /**
  * Answers a range from the state that is applied here. A range of several keys waits for its turn if such ranges have used up
  * their time.
@@ -142,100 +126,165 @@ export function serveRange(
   query: RangeQuery,
   principal: Principal | null,
 ): void {
-  if (query.end === null) readRange(context, call, query, principal);
+  const read = new RangeRead(context, call, query, principal);
+  if (query.end === null) read.attempt();
   else if (systemScheduler.hasTimeLeft) {
     const beganMs = performance.now();
-    readRange(context, call, query, principal);
+    read.attempt();
     systemScheduler.spend(performance.now() - beganMs);
-  } else systemScheduler.onTurn(call, nextAttempt(context, call, query, principal, 0));
-}
-
-/** Returns the function that continues a range after a wait. */
-function nextAttempt(
-  context: KvContext,
-  call: UnaryCall,
-  query: RangeQuery,
-  principal: Principal | null,
-  knownBytes: number,
-): () => void {
-  call.trace ??= new SerializableRangeTrace(query);
-  return () => {
-    if (!failIfAuthChanged(context.replica, call, principal))
-      readRange(context, call, query, principal, knownBytes);
-  };
+  } else {
+    read.onWait();
+    systemScheduler.onTurn(call, () => read.onWaited());
+  }
 }
 
 /**
- * If the range must wait for its connection, for memory, or for the disk, this function runs again afterward. `knownBytes` is the
- * size of the rows if an earlier attempt has found it, and otherwise 0.
+ * Every range waits for its connection. Then a large range waits for memory, and a short one for its turn to read from disk.
+ *
+ * This is also the trace of a serializable range that could not be answered at once, in case it is logged as a slow request.
  */
-function readRange(
-  context: KvContext,
-  call: UnaryCall,
-  query: RangeQuery,
-  principal: Principal | null,
-  knownBytes: number = 0,
-): void {
-  const { replica } = context;
-  if (call.ended) return;
-  replica.stats.readActivity++;
+class RangeRead implements Producer, Trace {
+  readonly pace = "connection";
+  readonly #context: KvContext;
+  readonly #call: UnaryCall;
+  readonly #query: RangeQuery;
+  readonly #principal: Principal | null;
+  /** The size of the rows if an earlier attempt has found it, and otherwise 0. */
+  #knownBytes = 0;
+  /** The probable size of the rows of a list; 0 for any other range. */
+  #expectedBytes = 0;
 
-  // Estimates the size of the rows, which decides what the range may have to wait for.
-  const isList = query.end !== null && !query.countOnly;
-  const expectedBytes = isList ? knownBytes || expectedBytesOf(replica, query) : 0;
-  const isLarge = expectedBytes > PART_BYTES;
-  const whenReady = waitBeforeRead(context, call, query, expectedBytes);
-  if (whenReady !== null) {
-    whenReady(nextAttempt(context, call, query, principal, knownBytes));
-    return;
+  constructor(context: KvContext, call: UnaryCall, query: RangeQuery, principal: Principal | null) {
+    this.#context = context;
+    this.#call = call;
+    this.#query = query;
+    this.#principal = principal;
   }
 
-  const { ranges } = replica.stats;
-  // Only a sample of the ranges that are answered at once is timed. -1 means that this range is not in the sample.
-  const beganMs = ranges.isSampled() ? performance.now() : -1;
-  const reading = isList
-    ? serveList(context, call, query, principal, expectedBytes)
-    : serveKey(context, call, query, principal);
-  if (reading === null) {
-    if (beganMs >= 0) ranges.onSampled((performance.now() - beganMs) / 1000);
-    return;
+  /** The value of a get is in memory as a whole, and many connections can ask for it at once. */
+  get neededBytes(): number {
+    const { key, end, countOnly, keysOnly } = this.#query;
+    if (end !== null || countOnly || keysOnly) return 0;
+    const bytes =
+      this.#context.replica.machine.store.sizeOf(key) ?? this.#context.diskReads.expectedBytes;
+    return bytes > PART_BYTES ? bytes : 0;
   }
 
-  // The answer waits for the disk. Only a serializable range has no trace yet.
-  call.trace ??= new SerializableRangeTrace(query);
-  recordDuration(replica.stats, replica.config.warnApplyMs, reading);
-  const readEnded = reading.catch((error: unknown) => {
-    // `RowsReleased` only means that the reply was aborted, for example because the client canceled the call.
-    if (!(error instanceof RowsReleased)) failWith(call, error);
-  });
-  if (isLarge) return;
-  // A short range counts toward the backpressure of its connection and toward `DiskReads` until its read has ended.
-  const endRead = context.diskReads.beginRead(call);
-  void readEnded.finally(endRead);
-}
+  get account(): MemoryAccount {
+    return this.#isLarge ? this.#context.memory.responses : this.#context.memory.diskReads;
+  }
 
-/** Returns null if the range may be read now. Otherwise returns a function that calls back when it is time to try again. */
-function waitBeforeRead(
-  context: KvContext,
-  call: UnaryCall,
-  query: RangeQuery,
-  expectedBytes: number,
-): ((again: () => void) => void) | null {
-  const { memory, diskReads } = context;
-  // Every range waits for its connection. Then a large range waits for memory, and a short one for its turn to read from disk.
-  if (call.hasBackpressure) return call.onConnectionDrained.bind(call);
-  // The value of a get is in memory as a whole, and many connections can ask for it at once.
-  const isRoomShort =
-    query.end === null && call.roomBytes < Infinity && !query.countOnly && !query.keysOnly;
-  const valueBytes = isRoomShort
-    ? (context.replica.machine.store.sizeOf(query.key) ?? diskReads.expectedBytes)
-    : 0;
-  if (valueBytes > Math.max(PART_BYTES, call.roomBytes)) return call.onRoom.bind(call, valueBytes);
-  const isLarge = expectedBytes > PART_BYTES;
-  const share = new ConnectionShare(isLarge ? memory.responses : memory.diskReads, call);
-  const bytes = isLarge ? expectedBytes : diskReads.expectedBytes;
-  if (share.hasRoomFor(bytes) || (!isLarge && isInMemory(context.replica, query))) return null;
-  return share.awaitRoom.bind(share, bytes);
+  get accountBytes(): number {
+    return this.#isLarge ? this.#expectedBytes : this.#context.diskReads.expectedBytes;
+  }
+
+  get #isList(): boolean {
+    return this.#query.end !== null && !this.#query.countOnly;
+  }
+
+  get #isLarge(): boolean {
+    return this.#expectedBytes > PART_BYTES;
+  }
+
+  isExempt(): boolean {
+    return !this.#isLarge && isInMemory(this.#context.replica, this.#query);
+  }
+
+  attempt(): void {
+    if (this.#call.ended) return;
+    this.#context.replica.stats.readActivity++;
+    if (this.#isList)
+      this.#expectedBytes = this.#knownBytes || expectedBytesOf(this.#context.replica, this.#query);
+    this.#call.pull(this);
+  }
+
+  /** Only a serializable range has no trace yet. */
+  onWait(): void {
+    this.#call.trace ??= this;
+  }
+
+  onWaited(): void {
+    if (!failIfAuthChanged(this.#context.replica, this.#call, this.#principal)) this.attempt();
+  }
+
+  produce(room: Room): void {
+    const context = this.#context;
+    const call = this.#call;
+    const isLarge = this.#isLarge;
+    const { ranges } = context.replica.stats;
+    // Only a sample of the ranges that are answered at once is timed. -1 means that this range is not in the sample.
+    const beganMs = ranges.isSampled() ? performance.now() : -1;
+    const reading = this.#isList
+      ? this.#serveList(room)
+      : serveKey(context, call, this.#query, this.#principal);
+    if (reading === null) {
+      if (beganMs >= 0) ranges.onSampled((performance.now() - beganMs) / 1000);
+      return;
+    }
+
+    // The answer waits for the disk.
+    this.onWait();
+    recordDuration(context.replica.stats, context.replica.config.warnApplyMs, reading);
+    const readEnded = reading.catch((error: unknown) => {
+      // `RowsReleased` only means that the reply was aborted, for example because the client canceled the call.
+      if (!(error instanceof RowsReleased)) failWith(call, error);
+    });
+    // A short range counts toward the queue of its connection and toward `DiskReads` until its read has ended.
+    if (!isLarge) void readEnded.finally(context.diskReads.beginRead(call, room));
+  }
+
+  describe(): object {
+    return { ...describeRange(this.#query), serializable: true };
+  }
+
+  phases(_timeline: Timeline, startMs: number, endMs: number): Phases {
+    return { read: endMs - startMs };
+  }
+
+  /**
+   * Answers a list. The store puts the rows into a `RangeReply`, which is then sent: at once by `send`, or by `sendLater` if the
+   * store returns a promise. Returns a promise while the reply waits for the disk, and null otherwise.
+   */
+  #serveList(room: Room): Promise<void> | null {
+    const context = this.#context;
+    const call = this.#call;
+    const query = this.#query;
+    const isShort = !this.#isLarge;
+    const { store } = context.replica.machine;
+    const reply = new RangeReply(context, call, room, this.#expectedBytes);
+    // `cancelRange` finds the reply there.
+    call.context = reply;
+    const send = (outcome: RangeSummary | RevisionError): Promise<void> | null => {
+      const { bytes } = reply.rows;
+      if (outcome.kind !== "rows") {
+        reply.abort();
+        failRevision(call, outcome);
+        return null;
+      }
+      if (!reply.hasOutgrownRoom) return reply.send(outcome, rereadOf(store, query, outcome));
+      reply.abort();
+      this.#knownBytes = bytes;
+      this.attempt();
+      return null;
+    };
+    const sendLater = async (listing: Promise<RangeSummary>): Promise<void> => {
+      const summary = await listing;
+      if (isShort) context.diskReads.onRead(reply.rows.bytes);
+      if (failIfAuthChanged(context.replica, call, this.#principal)) reply.abort();
+      else await send(summary);
+    };
+    const onError = (error: unknown): Promise<never> => {
+      reply.abort();
+      return Promise.reject(error);
+    };
+    try {
+      const outcome = store.rangeInto(query, reply.rows);
+      const sending = outcome instanceof Promise ? sendLater(outcome) : send(outcome);
+      return sending?.catch(onError) ?? null;
+    } catch (error) {
+      return onError(error);
+    }
+  }
 }
 
 /**
@@ -282,53 +331,6 @@ async function serveKeyLater(
     appendHeader(writer, header.ids, header.revision, header.raftTerm);
   });
   context.diskReads.onRead(size);
-}
-
-/**
- * Answers a list. The store puts the rows into a `RangeReply`, which is then sent: at once by `send`, or by `sendLater` if the
- * store returns a promise. Returns a promise while the reply waits for the disk, and null otherwise.
- */
-function serveList(
-  context: KvContext,
-  call: UnaryCall,
-  query: RangeQuery,
-  principal: Principal | null,
-  expectedBytes: number,
-): Promise<void> | null {
-  const isShort = expectedBytes <= PART_BYTES;
-  const { store } = context.replica.machine;
-  const reply = new RangeReply(context, call, expectedBytes);
-  // `cancelRange` finds the reply there.
-  call.context = reply;
-  const send = (outcome: RangeSummary | RevisionError): Promise<void> | null => {
-    const { bytes } = reply.rows;
-    if (outcome.kind !== "rows") {
-      reply.abort();
-      failRevision(call, outcome);
-      return null;
-    }
-    if (!reply.hasOutgrownRoom) return reply.send(outcome, rereadOf(store, query, outcome));
-    reply.abort();
-    readRange(context, call, query, principal, bytes);
-    return null;
-  };
-  const sendLater = async (listing: Promise<RangeSummary>): Promise<void> => {
-    const summary = await listing;
-    if (isShort) context.diskReads.onRead(reply.rows.bytes);
-    if (failIfAuthChanged(context.replica, call, principal)) reply.abort();
-    else await send(summary);
-  };
-  const onError = (error: unknown): Promise<never> => {
-    reply.abort();
-    return Promise.reject(error);
-  };
-  try {
-    const outcome = store.rangeInto(query, reply.rows);
-    const sending = outcome instanceof Promise ? sendLater(outcome) : send(outcome);
-    return sending?.catch(onError) ?? null;
-  } catch (error) {
-    return onError(error);
-  }
 }
 
 function rereadOf(store: Store, query: RangeQuery, { revision }: RangeSummary): Reread {

@@ -1,6 +1,7 @@
 /** Serves the Txn requests that only read. They need no log entry, and no read index either if every range is serializable. */
 import type { ApiError } from "../../../../src/api/api-errors.ts";
 import type { TxnRequest } from "../../../../src/api/gen/kv.ts";
+import type { Producer, Room } from "../../../../src/base/producer.ts";
 import { Status, type UnaryCall } from "../../../../src/grpc/service.ts";
 import type { Pin } from "../../../../src/mvcc/pins.ts";
 import { isEmptyTxn } from "../../../../src/state-machine/authorize.ts";
@@ -48,17 +49,21 @@ export function isSerializable({ success, failure }: TxnRequest): boolean {
 }
 
 /** One read-only transaction. `serve` is called once its read index is applied, or at once if it is serializable. */
-class ReadTxnCall extends ReadCall<TxnRequest> {
+class ReadTxnCall extends ReadCall<TxnRequest> implements Producer {
+  readonly pace = "connection";
+
   serve(): void {
-    const { call } = this;
-    if (call.hasBackpressure) call.onConnectionDrained(() => this.serve());
-    else if (systemScheduler.hasTimeLeft) this.#begin();
-    else systemScheduler.onTurn(call, () => this.#begin());
+    this.call.pull(this);
   }
 
-  #begin(): void {
+  produce(room: Room): void {
+    if (systemScheduler.hasTimeLeft) this.#begin(room);
+    else systemScheduler.onTurn(this.call, () => this.#begin(room));
+  }
+
+  #begin(room: Room): void {
     const beganMs = performance.now();
-    void this.#compareAndReply();
+    void this.#compareAndReply(room);
     systemScheduler.spend(performance.now() - beganMs);
   }
 
@@ -66,7 +71,7 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
    * Evaluates the comparisons and replies, synchronously unless they are long or need the disk. Entries are applied meanwhile,
    * so all reads use one revision. That revision is pinned, which keeps a compaction from deleting its records.
    */
-  async #compareAndReply(): Promise<void> {
+  async #compareAndReply(room: Room): Promise<void> {
     const { context, call } = this;
     const { machine } = context.replica;
     const executor = new Executor(machine.store, machine.lessor);
@@ -75,14 +80,13 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
       // This generator yields the records that it needs from disk, and returns the branch that the comparisons choose.
       const comparisons = executor.loadBranch(this.request, pin);
       let step = comparisons.next();
-      // Count the reply as queued already, so that backpressure limits how many such reads begin.
       const expectedBytes = step.done === true ? 0 : context.diskReads.expectedBytes;
-      call.expectReply(expectedBytes);
+      room.reserve(expectedBytes);
       while (step.done !== true && !call.ended && context.replica.machine === machine) {
         if (step.value.length === 0) await systemScheduler.turn(call);
         step = comparisons.next(await machine.store.records(step.value));
       }
-      call.expectReply(-expectedBytes);
+      room.reserve(-expectedBytes);
       // `context.machine` changes if a snapshot from the leader is installed while the disk is read.
       if (step.done === true && context.replica.machine === machine)
         return this.#reply(executor, step.value, pin);
@@ -92,7 +96,7 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
     // The call has ended or failed, or the state machine was replaced. Otherwise `#reply` has taken over the pin.
     pin.release();
     // If a snapshot has replaced the state machine meanwhile, the transaction starts over on the new one.
-    if (context.replica.machine !== machine && !call.ended) await this.#compareAndReply();
+    if (context.replica.machine !== machine && !call.ended) await this.#compareAndReply(room);
     else call.end(Status.cancelled, ""); // Its connection counts an abandoned call until it is answered.
   }
 

@@ -20,8 +20,8 @@ export function replyBytesMaxOf({ responses }: Accounts): number {
 /**
  * The size of the next message of a range stream. Messages shrink as more bytes wait for clients, so that no stream has to stop.
  */
-export function messageBytesOf({ unsent }: Accounts, hasBackpressure: boolean): number {
-  return Math.max(MESSAGE_BYTES_MIN, hasBackpressure ? 0 : unsent.freeBytes / 32);
+export function messageBytesOf({ unsent }: Accounts, isCongested: boolean): number {
+  return Math.max(MESSAGE_BYTES_MIN, isCongested ? 0 : unsent.freeBytes / 32);
 }
 
 /** How many bytes of rows a range stream may read ahead at a time. Lists in progress reduce it. */

@@ -21,7 +21,7 @@ const TOO_LARGE = `the reply of the transaction is larger than ${REPLY_BYTES_MAX
 const OPS_PER_LOAD = 8;
 /** A transaction with more reads walks its ranges in slices, however short they are. */
 const READS_AT_ONCE_MAX = 128;
-const NO_ROWS: RowsByOp = new Map();
+export const NO_ROWS: RowsByOp = new Map();
 
 /** What one operation reads: versions that are already known, or a range that must be walked. */
 export type OpRead =
@@ -74,7 +74,6 @@ class Records implements OpRows {
 
 /** Returns the rows if they need neither a long walk nor the disk, and all but the last fit into one part; otherwise null. */
 export function rowsAtHand(store: Store, reads: readonly OpRead[]): RowsByOp | null {
-  if (reads.length === 0) return NO_ROWS;
   const byOp = new Map<OpReply, OpRows>();
   let bytes = 0;
   for (const read of reads) {

@@ -32,9 +32,7 @@ after(() => member.stop());
 function occupy(caller: Caller): () => void {
   const { diskReads } = member.running.member.contexts.kv;
   const { memory } = member.running.member.services;
-  const ends = Array.from({ length: READS }, () =>
-    diskReads.beginRead({ ...caller, expectReply() {} }),
-  );
+  const ends = Array.from({ length: READS }, () => diskReads.beginRead(caller, { reserve() {} }));
   assert.equal(new ConnectionShare(memory.diskReads, caller).roomBytes, 0);
   return () => {
     for (const end of ends) end();
