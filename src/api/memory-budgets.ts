@@ -33,12 +33,15 @@ export type AccountName =
   | "requests"
   | "calls"
   | "lockWaiters"
+  | "replySlots"
   | "responses"
   | "readAhead"
   | "unsent"
   | "diskReads";
 
 const MIB = 1024 * 1024;
+/** The size of each account of `replySlots`. */
+export const SLOTS_BYTES: number = MIB;
 
 /** The budgets that a `MemoryAccount` serves, in the order in which a call uses them. */
 export const ACCOUNTS: Readonly<Record<AccountName, Budget>> = {
@@ -57,7 +60,8 @@ export const ACCOUNTS: Readonly<Record<AccountName, Budget>> = {
     holds: "unary calls, from their turn until their response is sent",
     bytesOf: (sizes) => sizes.proposalBudgetBytes,
     size: "`--proposal-budget-bytes`",
-    whenFull: "Calls wait. Each method of each connection may always have 32 KiB",
+    whenFull:
+      "Calls wait. Each method of each connection may always have 32 KiB. Writes also wait while an eighth is on its way through the log",
   },
   lockWaiters: {
     label: "lock-waiters",
@@ -65,6 +69,15 @@ export const ACCOUNTS: Readonly<Record<AccountName, Budget>> = {
     bytesOf: (sizes) => Math.max(8 * sizes.proposalBudgetBytes, 96 * MIB),
     size: "eight times `--proposal-budget-bytes`, and at least 96 MiB",
     whenFull: "This is a last limit, at which calls get `etcdserver: too many requests`",
+  },
+  replySlots: {
+    label: "reply-slots",
+    holds:
+      "estimates of the replies that grow with the state or come from the leader, such as reports and lists of leases, while they are built",
+    bytesOf: () => SLOTS_BYTES,
+    size: "1 MiB for each method and size of reply. The metrics show the fullest",
+    whenFull: "Such calls wait",
+    isOftenFull: true,
   },
   diskReads: {
     label: "disk-reads",
@@ -98,7 +111,8 @@ export const ACCOUNTS: Readonly<Record<AccountName, Budget>> = {
     // One connection gets a third, which must hold several of the largest responses.
     bytesOf: (sizes) => Math.max(sizes.responseBudgetBytes, 32 * MIB),
     size: "`--response-budget-bytes`, and at least 32 MiB",
-    whenFull: "Reads wait, and watchers fall behind. Small events still pass",
+    whenFull:
+      "Reads wait, and watchers fall behind. Small events still pass. Watchers also fall behind while their own stream has `--watch-stream-bytes`",
   },
 };
 

@@ -232,3 +232,26 @@ export class MemoryAccount {
     holder.evict();
   }
 }
+
+/** One account for each kind of call, so that no kind waits for another. */
+export class AccountsByKind {
+  readonly #accounts = new Map<string, MemoryAccount>();
+  readonly #open: () => MemoryAccount;
+
+  constructor(open: () => MemoryAccount) {
+    this.#open = open;
+  }
+
+  /** The bytes of the fullest account. */
+  get bytes(): number {
+    return Math.max(0, ...this.#accounts.values().map(({ bytes }) => bytes));
+  }
+
+  get waitingCount(): number {
+    return this.#accounts.values().reduce((sum, { waitingCount }) => sum + waitingCount, 0);
+  }
+
+  of(kind: string): MemoryAccount {
+    return this.#accounts.getOrInsertComputed(kind, this.#open);
+  }
+}

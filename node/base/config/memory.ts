@@ -5,7 +5,7 @@
 import type { MemoryReport } from "../../../src/api/boot.ts";
 import { type AccountName, ACCOUNTS, type BudgetSizes } from "../../../src/api/memory-budgets.ts";
 import { CACHE_BYTES } from "../../../src/backend/level.ts";
-import { MemoryAccount } from "../../../src/base/memory-account.ts";
+import { AccountsByKind, MemoryAccount } from "../../../src/base/memory-account.ts";
 import { defaultLimits } from "../../../src/grpc/limits.ts";
 import type { IndexSize } from "../../../src/mvcc/index-size.ts";
 import type { FlagOf, MemberFlags } from "./flags.ts";
@@ -18,7 +18,9 @@ export interface MemoryBudgets extends BudgetSizes {
   readonly connectionBacklogBytes: number;
 }
 
-export type Accounts = Readonly<Record<AccountName, MemoryAccount>>;
+export type Accounts = {
+  readonly [Name in AccountName]: Name extends "replySlots" ? AccountsByKind : MemoryAccount;
+};
 
 const MIB = 1024 * 1024;
 /**
@@ -72,7 +74,8 @@ export function readMemoryBudgets(flags: MemberFlags, limitBytes: number | null)
 export function openAccounts(sizes: BudgetSizes, patienceMs: number): Accounts {
   const accounts = Object.entries(ACCOUNTS).map(([name, { bytesOf, slowedAtShare = Infinity }]) => {
     const bytes = bytesOf(sizes);
-    return [name, new MemoryAccount(bytes, patienceMs, bytes * slowedAtShare)];
+    const open = (): MemoryAccount => new MemoryAccount(bytes, patienceMs, bytes * slowedAtShare);
+    return [name, name === "replySlots" ? new AccountsByKind(open) : open()];
   });
   return Object.fromEntries(accounts) as Accounts;
 }

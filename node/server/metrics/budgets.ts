@@ -7,10 +7,9 @@ import {
   STORE_BUDGETS,
   type StoreBudgetName,
 } from "../../../src/api/memory-budgets.ts";
-import type { MemoryAccount } from "../../../src/base/memory-account.ts";
 import { exposeLabeled, type Sample } from "../../../src/process/metrics.ts";
-import type { Replica } from "../../replica/consensus/replica.ts";
 import type { Accounts } from "../../base/config/memory.ts";
+import type { Replica } from "../../replica/consensus/replica.ts";
 
 interface BudgetSources {
   readonly replica: Replica;
@@ -20,7 +19,7 @@ interface BudgetSources {
 export function exposeBudgets(registry: Registry, sources: BudgetSources): void {
   const gauge = (name: string, help: string, samples: () => Sample[]): void =>
     exposeLabeled(registry, "gauge", `quorate_budget_${name}`, help, ["budget"], samples);
-  const ofAccounts = (read: (account: MemoryAccount) => number): Sample[] =>
+  const ofAccounts = (read: (account: Accounts[AccountName]) => number): Sample[] =>
     Object.entries(ACCOUNTS).map(([name, { label }]) => [
       { budget: label },
       read(sources.memory[name as AccountName]),

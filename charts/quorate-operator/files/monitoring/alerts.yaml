@@ -248,7 +248,7 @@ groups:
             replicate (the other members or the network), apply, read, respond."
       - alert: QuorateBudgetNearlyFull
         expr: |
-          quorate_budget_used_bytes{job=~".*(etcd|quorate).*|.+/.+", budget!~"disk-reads|read-ahead|raft-cache|value-cache"} / quorate_budget_limit_bytes{job=~".*(etcd|quorate).*|.+/.+"} > 0.9
+          quorate_budget_used_bytes{job=~".*(etcd|quorate).*|.+/.+", budget!~"reply-slots|disk-reads|read-ahead|raft-cache|value-cache"} / quorate_budget_limit_bytes{job=~".*(etcd|quorate).*|.+/.+"} > 0.9
           or quorate_budget_waiting{job=~".*(etcd|quorate).*|.+/.+", budget="responses"} > 0
         for: 5m
         labels:

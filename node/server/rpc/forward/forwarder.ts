@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { API_ERRORS } from "../../../../src/api/api-errors.ts";
 import { copyBytes } from "../../../../src/base/bytes.ts";
+import type { Room } from "../../../../src/base/producer.ts";
 import { ConnectionShare } from "../../../../src/grpc/connection-share.ts";
 import type {
   ServerCall,
@@ -51,11 +52,10 @@ export class Forwarder {
     request: Uint8Array,
     dispatch: (request: Uint8Array) => void,
   ): void {
-    const isShortWrite = !facts.isRead && !facts.isBulky;
-    if (isShortWrite && facts.hasWaitedForCancel) return this.#send(facts, request, null);
-    const { call } = facts;
-    const share = new ConnectionShare(this.#context.memory.responses, call);
-    const bytes = heldBytesOf(facts.replyBytes);
+    const { call, isRead, isBulky } = facts;
+    const isShortWrite = !isRead && !isBulky;
+    if (isShortWrite && facts.hasWaitedForCancel)
+      return call.pull({ produce: (room) => this.#send(facts, room, request, null) });
     const kept = copyBytes(request);
     const reroute = (): void => {
       try {
@@ -66,14 +66,20 @@ export class Forwarder {
         failWith(call, error);
       }
     };
-    if (!facts.isRead && !facts.hasWaitedForCancel) {
+    if (!isRead && !facts.hasWaitedForCancel) {
       // After a pause of this member, a write and its cancellation arrive together. The forwarding peer must not get such a
       // write.
       facts.hasWaitedForCancel = true;
       setImmediate(reroute);
-    } else if (call.hasBackpressure) call.onConnectionDrained(reroute);
-    else if (facts.isBulky && !share.hasRoomFor(bytes)) share.awaitRoom(bytes, reroute);
-    else this.#send(facts, kept, facts.isRead ? reroute : null);
+      return;
+    }
+    call.pull({
+      pace: "connection",
+      account: isBulky ? this.#context.memory.responses : null,
+      accountBytes: heldBytesOf(facts.replyBytes),
+      produce: (room) => this.#send(facts, room, kept, isRead ? reroute : null),
+      onWaited: reroute,
+    });
   }
 
   /**
@@ -134,8 +140,13 @@ export class Forwarder {
     }
   }
 
-  #send(facts: ArrivedCall<UnaryCall>, request: Uint8Array, reroute: (() => void) | null): void {
+  #send(
+    facts: ArrivedCall<UnaryCall>,
+    room: Room,
+    request: Uint8Array,
+    reroute: (() => void) | null,
+  ): void {
     this.forwardedCount++;
-    new RelayedUnary(this.#context, this.#outbound, facts, request, reroute);
+    new RelayedUnary(this.#context, this.#outbound, facts, room, request, reroute);
   }
 }

@@ -95,7 +95,7 @@ export class MovingStream implements StreamReceiver {
     const peer = this.#wantedPeer();
     if (place.kind === "here") {
       // A client that has stopped reading gains nothing from a move.
-      if (peer === null || this.call.queuedBytes > 0 || place.stream.isSendingPacked === true)
+      if (peer === null || this.call.unreadBytes > 0 || place.stream.isSendingPacked === true)
         return;
       if (place.stream.lacks?.(this.#staysUntilRevision) !== true)
         this.#continueSafely(this.#leave(place.stream), peer);

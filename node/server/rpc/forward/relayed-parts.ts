@@ -5,22 +5,19 @@
  * take a part, and ends the client's call with `failure` if it gets null. The relay is paused while parts wait for the client.
  */
 import { API_ERRORS } from "../../../../src/api/api-errors.ts";
-import type { Holder } from "../../../../src/base/memory-account.ts";
+import type { MemoryAccount } from "../../../../src/base/memory-account.ts";
+import type { ConnectionShare } from "../../../../src/grpc/connection-share.ts";
 import { UNREAD } from "../../../../src/grpc/send/lost-reply.ts";
-import {
-  type Failure,
-  type ReplySource,
-  type ServerCall,
-  Status,
-} from "../../../../src/grpc/service.ts";
+import { type Failure, type LongReply, Status } from "../../../../src/grpc/service.ts";
 import type { Relay } from "../../../replica/peer/relay.ts";
 
 const LOST: Failure = { status: Status.unavailable, text: API_ERRORS.timeoutConnectionLost.text };
 
-export class RelayedParts implements Holder, ReplySource {
+export class RelayedParts implements LongReply {
+  readonly size: number;
+  readonly account: MemoryAccount;
   failure: Failure = LOST;
   readonly heldBytes: number;
-  readonly #call: ServerCall;
   readonly #relay: Relay;
   readonly #queuedParts: Uint8Array[] = [];
   #missingBytes: number;
@@ -28,19 +25,16 @@ export class RelayedParts implements Holder, ReplySource {
   #resolveNext: ((part: Uint8Array | null) => void) | null = null;
   #isGivenUp = false;
 
-  constructor(call: ServerCall, relay: Relay, size: number, heldBytes: number) {
-    this.#call = call;
-    this.heldBytes = heldBytes;
+  constructor(relay: Relay, size: number, share: ConnectionShare) {
+    this.size = size;
+    this.account = share.account;
+    this.heldBytes = share.bytes;
     this.#relay = relay;
     this.#missingBytes = size;
   }
 
   get progress(): number | null {
     return this.#resolveNext === null ? this.#missingBytes : null;
-  }
-
-  get readProgress(): number {
-    return this.#call.readProgress ?? 0;
   }
 
   add(part: Uint8Array): void {

@@ -7,9 +7,14 @@ import type {
   ForwardResponse,
   StreamPosition,
 } from "../../../../src/api/gen/peer.ts";
-import type { Holder } from "../../../../src/base/memory-account.ts";
+import {
+  ONE_AT_A_TIME,
+  type Pace,
+  paceOf,
+  type Producer,
+  type Stake,
+} from "../../../../src/base/producer.ts";
 import { ConnectionShare } from "../../../../src/grpc/connection-share.ts";
-import { UNREAD } from "../../../../src/grpc/send/lost-reply.ts";
 import type { Status, StreamCall, StreamReceiver } from "../../../../src/grpc/service.ts";
 import { fail } from "../../../replica/consensus/fail.ts";
 import { WINDOW_BYTES } from "../../../replica/peer/dialer.ts";
@@ -20,8 +25,7 @@ import { BELOW_FLOOR } from "./read-floor.ts";
 import { type Outbound, RelayedCall } from "./relayed-call.ts";
 import type { Trail } from "./trail.ts";
 
-/** The peer's responses wait while more than this is queued for the client. */
-const QUEUED_BYTES_MAX = 256 * 1024;
+const PACE: Pace = { ...paceOf(256 * 1024), ifCongested: ONE_AT_A_TIME };
 /** These errors are about the forwarding peer, and not about the stream. */
 const FORWARDING_PEER_ERRORS: ReadonlySet<string> = new Set([
   API_ERRORS.stopped.text,
@@ -37,13 +41,13 @@ export interface Move {
   onReturned(position: StreamPosition): void;
 }
 
-export class RelayedStream extends RelayedCall<StreamCall> implements StreamReceiver, Holder {
+export class RelayedStream extends RelayedCall<StreamCall> implements StreamReceiver, Producer {
+  readonly pace: Pace = PACE;
   /** A large stream that cannot come back reserves its window in the account `responses`, so that it can always pause. */
-  readonly heldBytes: number;
+  readonly stake: Stake | null;
   readonly #responses: ConnectionShare;
   readonly #readAhead: ConnectionShare;
   readonly #move: Move | null;
-  #responseCount = 0;
 
   constructor(
     context: ForwardContext,
@@ -58,24 +62,28 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
       facts.call.path === Lease.leaseKeepAlive.path ? "short" : "streams",
     );
     this.#move = move;
-    this.heldBytes = move === null && facts.isBulky ? WINDOW_BYTES : 0;
+    const heldBytes = move === null && facts.isBulky ? WINDOW_BYTES : 0;
     this.#responses = new ConnectionShare(context.memory.responses, facts.call);
     this.#readAhead = new ConnectionShare(context.memory.readAhead, facts.call);
-    this.#responses.add(this.heldBytes);
-    if (this.heldBytes > 0) context.memory.responses.addHolder(this);
+    this.#responses.add(heldBytes);
+    this.stake = heldBytes > 0 ? { account: this.#responses.account, heldBytes } : null;
     this.#send({ head: this.buildHead({ position: move?.position ?? null, replyBytesMax: 0 }) });
   }
 
-  get progress(): number | null {
-    return this.outbound.paused.has(this) ? this.#responseCount : null;
+  /** The peer sends its next response unasked. */
+  produce(): void {}
+
+  /** Pauses the peer. If there is no memory for the window of another watch, the watch comes back instead. */
+  onWait(): void {
+    if (this.#move !== null && !this.#readAhead.hasRoom) return this.#drop();
+    this.#readAhead.add(WINDOW_BYTES - this.#responses.bytes);
+    this.outbound.paused.set(this, performance.now());
+    this.relay.pause();
   }
 
-  get readProgress(): number {
-    return this.facts.call.readProgress ?? 0;
-  }
-
-  evict(): void {
-    this.facts.call.end(UNREAD.status, UNREAD.text);
+  onWaited(): void {
+    this.#endPause();
+    this.relay.resume();
   }
 
   onMessage(message: Uint8Array): void {
@@ -113,7 +121,6 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
   onResponse({ messages, authorized, end, position, appliedIndex }: ForwardResponse): void {
     const { call } = this.facts;
     const trail = this.#move?.trail;
-    this.#responseCount++;
     if (authorized !== null) trail?.onAuthorized(authorized);
     for (const message of messages) {
       const passed = trail === undefined ? [message] : trail.onResponse(message);
@@ -124,14 +131,13 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
     if (end !== null || position !== null) this.relay.close();
     if (end !== null) this.#end(end);
     else if (position !== null) this.#giveBack(position);
-    else this.#maybePause();
+    else if (!this.outbound.paused.has(this)) call.pull(this);
   }
 
   override onClosed(): void {
     super.onClosed();
     this.#endPause();
     this.#responses.close();
-    this.context.memory.responses.removeHolder(this);
   }
 
   override onLost(): void {
@@ -155,25 +161,6 @@ export class RelayedStream extends RelayedCall<StreamCall> implements StreamRece
     const position = trail.position(reported);
     trail.close?.();
     this.#move.onReturned(position);
-  }
-
-  /**
-   * Pauses the peer while the client reads too slowly. If the client's whole connection is congested, that is as soon as anything
-   * is queued for this stream. If there is no memory for the window of another watch, the watch comes back instead.
-   */
-  #maybePause(): void {
-    const { call } = this.facts;
-    const { paused } = this.outbound;
-    const bytesMax = call.hasBackpressure ? 0 : QUEUED_BYTES_MAX;
-    if (call.queuedBytes <= bytesMax || paused.has(this)) return;
-    if (this.#move !== null && !this.#readAhead.hasRoom) return this.#drop();
-    this.#readAhead.add(WINDOW_BYTES - this.heldBytes);
-    paused.set(this, performance.now());
-    this.relay.pause();
-    call.onDrained(bytesMax, () => {
-      this.#endPause();
-      this.relay.resume();
-    });
   }
 
   #endPause(): void {

@@ -8,6 +8,7 @@
  */
 import { API_ERRORS } from "../../../../src/api/api-errors.ts";
 import type { ForwardResponse } from "../../../../src/api/gen/peer.ts";
+import type { Room } from "../../../../src/base/producer.ts";
 import { ConnectionShare } from "../../../../src/grpc/connection-share.ts";
 import type { Failure, Status, UnaryCall } from "../../../../src/grpc/service.ts";
 import { fail } from "../../../replica/consensus/fail.ts";
@@ -31,6 +32,7 @@ export function heldBytesOf(replyBytes: number): number {
 export class RelayedUnary extends RelayedCall<UnaryCall> {
   /** Routes a read again. Null for any other call. */
   readonly #reroute: (() => void) | null;
+  readonly #room: Room;
   readonly #requestBytes: number;
   readonly #connectionBytes: number;
   readonly #share: ConnectionShare;
@@ -42,6 +44,7 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
     context: ForwardContext,
     outbound: Outbound,
     facts: ArrivedCall<UnaryCall>,
+    room: Room,
     request: Uint8Array,
     reroute: (() => void) | null,
   ) {
@@ -49,12 +52,13 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
     const { call, isBulky, isRead, replyBytes } = facts;
     const reservedBytes = isRead ? Math.max(replyBytes, SHORT_REPLY_BYTES) : replyBytes;
     this.#reroute = reroute;
+    this.#room = room;
     this.#requestBytes = RELAY_BYTES + REQUEST_COPIES * request.length;
     // A reply with more than one value comes in parts, which do not queue in the connection.
     this.#connectionBytes = Math.min(reservedBytes, context.replica.config.maxRequestBytes);
     this.#share = new ConnectionShare(context.memory.responses, call);
     call.countKept?.(this.#requestBytes);
-    call.expectReply(this.#connectionBytes);
+    room.reserve(this.#connectionBytes);
     if (isBulky) this.#share.add(heldBytesOf(reservedBytes));
     const replyBytesMax = isRead && !isBulky ? reservedBytes : 0;
     this.relay.send({
@@ -88,7 +92,7 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
   override onClosed(): void {
     super.onClosed();
     this.facts.call.countKept?.(-this.#requestBytes);
-    this.facts.call.expectReply(-this.#connectionBytes);
+    this.#room.reserve(-this.#connectionBytes);
     this.#share.close();
     if (this.#parts !== null) this.#share.account.removeHolder(this.#parts);
   }
@@ -111,10 +115,10 @@ export class RelayedUnary extends RelayedCall<UnaryCall> {
     }
     const share = this.#share;
     share.add(heldBytesOf(this.#size) - share.bytes);
-    this.#parts = new RelayedParts(call, this.relay, this.#size, share.bytes);
-    share.account.addHolder(this.#parts);
+    this.#parts = new RelayedParts(this.relay, this.#size, share);
+    // The first part may be the last, which closes the relay. The reply must be a holder by then, so that it is removed again.
+    call.write(this.#parts);
     this.#parts.add(part);
-    call.replyParts(this.#size, this.#parts);
   }
 
   #finish({ messages: [reply], end, declinedBytes, appliedIndex }: ForwardResponse): void {

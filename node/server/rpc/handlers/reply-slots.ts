@@ -5,24 +5,21 @@
  * Each method has its own slots, so that a report never waits for a call that needs the leader. Within a method, so do replies
  * of fixed size, short lists, and long lists, since only the last may wait for the account `responses`.
  */
-import { MemoryAccount } from "../../../../src/base/memory-account.ts";
+import { SLOTS_BYTES } from "../../../../src/api/memory-budgets.ts";
+import type { MemoryAccount } from "../../../../src/base/memory-account.ts";
 import { type ServerCall, Status } from "../../../../src/grpc/service.ts";
 import { failWith } from "../../../replica/consensus/fail.ts";
 import { systemScheduler } from "../../../base/runtime/scheduler.ts";
 import type { CallContext } from "../context.ts";
 
-/** A call begins while the replies in progress are estimated at less than this. */
-const BYTES_MAX = 1024 * 1024;
 /** What a call counts at least, so that at most 128 are in progress. */
-export const SLOT_BYTES: number = BYTES_MAX / 128;
+export const SLOT_BYTES: number = SLOTS_BYTES / 128;
 
 interface Task {
   readonly call: ServerCall;
   readonly answer: () => void | Promise<void>;
   readonly replyBytes: () => number;
 }
-
-const slotsByMember = new WeakMap<CallContext["memory"], Map<string, MemoryAccount>>();
 
 /**
  * Runs `answer`, which must answer the call or throw, once the call has a slot. `replyBytes` estimates the memory of the reply,
@@ -32,14 +29,12 @@ export function answerInSlot(
   context: CallContext,
   call: ServerCall,
   answer: Task["answer"],
-  replyBytes: Task["replyBytes"] = () => BYTES_MAX / 4,
+  replyBytes: Task["replyBytes"] = () => SLOTS_BYTES / 4,
 ): void {
   const bytes = replyBytes();
   const length = bytes > SLOT_BYTES ? "long" : "short";
   const kind = bytes === 0 ? call.path : `${call.path} ${length}`;
-  const byKind = slotsByMember.getOrInsertComputed(context.memory, () => new Map());
-  const slots = byKind.getOrInsertComputed(kind, () => new MemoryAccount(BYTES_MAX));
-  admit(slots, { call, answer, replyBytes });
+  admit(context.memory.replySlots.of(kind), { call, answer, replyBytes });
 }
 
 function admit(slots: MemoryAccount, task: Task): void {
@@ -52,9 +47,12 @@ function begin(slots: MemoryAccount, task: Task): void {
   // The state may have grown while the call waited.
   const bytes = task.replyBytes();
   // A connection counts a call whose caller has left until the service has ended it too.
-  if (call.ended) call.end(Status.cancelled, "");
-  else if (bytes > 0 && call.hasBackpressure) call.onConnectionDrained(() => admit(slots, task));
-  else void run(slots, task, bytes);
+  if (call.ended) return call.end(Status.cancelled, "");
+  call.pull({
+    pace: bytes > 0 ? "connection" : null,
+    produce: () => void run(slots, task, bytes),
+    onWaited: () => admit(slots, task),
+  });
 }
 
 async function run(slots: MemoryAccount, { call, answer }: Task, bytes: number): Promise<void> {

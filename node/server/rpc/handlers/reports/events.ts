@@ -93,7 +93,7 @@ async function answer(
     oldestUnixMs: events.oldestUnixMs,
     vitals: isRedacted ? redactedVitals(vitals) : vitals,
   });
-  call.replyWhole([...parts, otherFields]);
+  call.reply({ parts: [...parts, otherFields] });
 }
 
 function encode(fields: Partial<EventsResponse>): Uint8Array {

@@ -19,6 +19,7 @@ import {
 import type { MethodSpec } from "../../../../../src/api/method.ts";
 import { EMPTY } from "../../../../../src/base/bytes.ts";
 import { Status, type UnaryCall } from "../../../../../src/grpc/service.ts";
+import { withWriter } from "../../../../support/fake-outlet.ts";
 import { until } from "../../../../support/tools.ts";
 import { AuthMember, certified } from "../../../../support/auth/auth-member.ts";
 
@@ -71,23 +72,25 @@ itTakesTurns(Auth.roleGet, { role: "rita" });
 
 /** Begins a call of TimeToLive whose state the test controls. */
 function begin(keys: boolean, hasBackpressure = false) {
-  const call = {
+  const call = withWriter({
     ...RITA,
     path: Lease.leaseTimeToLive.path,
     ended: false,
-    hasBackpressure,
+    backlog: {
+      hasBackpressure,
+      onDrained(callback: () => void): void {
+        call.resume = callback;
+      },
+    },
     isAnswered: false,
     resume: (): void => {},
-    onConnectionDrained(callback: () => void): void {
-      call.resume = callback;
-    },
     reply(): void {
       call.isAnswered = true;
     },
     end(): void {
       call.isAnswered = true;
     },
-  };
+  });
   const message = Lease.leaseTimeToLive.encodeRequest({ id: 1n, keys });
   forwarding(timeToLive)(
     member.running.member.contexts.lease,
@@ -103,7 +106,7 @@ it("builds no reply for a connection that is not read, and serves the others", a
   await member.ask(RITA, Lease.leaseTimeToLive, WITH_KEYS);
   assert.ok(!calls.some((call) => call.isAnswered));
   for (const call of calls) {
-    call.hasBackpressure = false;
+    call.backlog.hasBackpressure = false;
     call.resume();
   }
   await until("all are answered", 60_000, () => calls.every((call) => call.isAnswered));

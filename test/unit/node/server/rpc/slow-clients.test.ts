@@ -44,7 +44,7 @@ function assertAllFree() {
   const { memory } = member.running.member.services;
   const { machine } = member.running.member.replica;
   const isFree = () =>
-    Object.values(memory).every(({ bytes, clients }) => bytes + clients.size === 0);
+    Object.values(memory).every(({ bytes, clients }) => bytes + (clients?.size ?? 0) === 0);
   return until("all is free", 30_000, () => isFree() && machine.store.pinCount === 0);
 }
 

@@ -3,17 +3,17 @@ import { it } from "node:test";
 import { Forwarder } from "../../../../../../node/server/rpc/forward/forwarder.ts";
 import { MemoryAccount } from "../../../../../../src/base/memory-account.ts";
 import { Status } from "../../../../../../src/grpc/service.ts";
+import { withWriter } from "../../../../../support/fake-outlet.ts";
 
 it("a write that is canceled while it waits for room for its reply is answered, and not forwarded", async () => {
   const responses = new MemoryAccount(1);
   responses.add(1);
   const outcomes = [];
-  const call = {
+  const call = withWriter({
     remoteAddress: "client:1",
     ended: false,
-    hasBackpressure: false,
     end: (status) => outcomes.push(status),
-  };
+  });
   const write = { call, isRead: false, isBulky: true, hasWaitedForCancel: true };
   new Forwarder({ memory: { responses } }).unary(write, Buffer.alloc(0), () =>
     outcomes.push("routed"),
