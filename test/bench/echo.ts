@@ -89,7 +89,7 @@ const watch: Method = {
 
 function deliver(): void {
   for (const [call, count] of streams)
-    for (const delivery of deliveries.slice(0, count)) call.sendParts([delivery]);
+    for (const delivery of deliveries.slice(0, count)) call.send({ parts: [delivery] });
 }
 
 const putReply = Buffer.from(encodePutResponse(putResponse({ header })));

@@ -6,7 +6,7 @@
  * Each stream is a `LogCall`. `#begin` checks the reader's request, and from then on `#pump` sends the entries, one message at a
  * time. `Phase` says what the stream waits for between two calls of `#pump`.
  *
- * A reader that is slow or paused costs the memory of one message, plus up to `QUEUED_BYTES_MAX`. If it falls behind the log's
+ * A reader that is slow or paused costs the memory of one message, plus what `PACE` allows. If it falls behind the log's
  * oldest entry, it gets the response `gone`.
  */
 import { API_ERRORS } from "../../../../src/api/api-errors.ts";
@@ -19,6 +19,7 @@ import {
   type LogResponse,
 } from "../../../../src/api/gen/log.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
+import { type Pace, paceOf, type Producer } from "../../../../src/base/producer.ts";
 import { Status, type StreamCall, type StreamReceiver } from "../../../../src/grpc/service.ts";
 import type { Entry, Index } from "../../../../src/raft/types.ts";
 import { EntryMemory } from "../../../../src/wal/reader.ts";
@@ -32,8 +33,8 @@ import type { Replica } from "../../../replica/consensus/replica.ts";
 
 /** The most data in one message. A larger entry has a message of its own. */
 const MESSAGE_BYTES = 1024 * 1024;
-/** While more than this many bytes are queued for the client, nothing is read from the log. */
-const QUEUED_BYTES_MAX = 1024 * 1024;
+/** While more is queued for the client, nothing is read from the log. */
+const PACE = paceOf(1024 * 1024);
 /** The default interval between messages to a reader that has caught up. Batching keeps it cheap while many clients write. */
 const INTERVAL_MS = 10;
 const INTERVAL_MS_MAX = 1_000;
@@ -57,7 +58,8 @@ export function openLog(context: LogContext, call: StreamCall): StreamReceiver {
  */
 type Phase = "new" | "idle" | "due" | "blocked" | "loading";
 
-class LogCall implements StreamReceiver, LogStream {
+class LogCall implements StreamReceiver, LogStream, Producer {
+  readonly pace: Pace = PACE;
   readonly #context: LogContext;
   readonly #replica: Replica;
   readonly #call: StreamCall;
@@ -269,37 +271,39 @@ class LogCall implements StreamReceiver, LogStream {
     setImmediate(this.#pump);
   }
 
-  /** Sends at most one message, and sets the phase that decides when this runs again. */
   readonly #pump = (): void => {
     this.#timer = null;
     if (this.#call.ended) return;
-    // The reader has made room in the queue, which shows that it is alive.
-    if (this.#phase === "blocked") this.heardAtMs = performance.now();
     try {
       this.#assertNotFollowing();
-      if (this.#call.queuedBytes > QUEUED_BYTES_MAX) {
-        this.#phase = "blocked";
-        this.#call.onDrained(QUEUED_BYTES_MAX, this.#pump);
-        return;
-      }
-      // First try to get entries without waiting for the disk.
-      if (this.#needsEntries()) {
-        const isStillInLog = this.#readWithoutWaiting();
-        if (!isStillInLog) {
-          this.#sendGone();
-          return;
-        }
-      }
-      // If that has found none, load them, and then start over.
-      if (this.#needsEntries()) {
-        this.#loadFromDisk().then(this.#pump, (error: unknown) => failWith(this.#call, error));
-        return;
-      }
-      this.#sendNextMessage();
+      this.#call.pull(this);
     } catch (error) {
       failWith(this.#call, error);
     }
   };
+
+  onWait(): void {
+    this.#phase = "blocked";
+  }
+
+  onWaited(): void {
+    // The reader has made room in the queue, which shows that it is alive.
+    this.heardAtMs = performance.now();
+    this.#pump();
+  }
+
+  /** Sends at most one message, and sets the phase that decides when `#pump` runs again. */
+  produce(): void {
+    // First try to get entries without waiting for the disk.
+    if (this.#needsEntries()) {
+      const isStillInLog = this.#readWithoutWaiting();
+      if (!isStillInLog) return this.#sendGone();
+    }
+    // If that has found none, load them, and then start over.
+    if (this.#needsEntries())
+      this.#loadFromDisk().then(this.#pump, (error: unknown) => failWith(this.#call, error));
+    else this.#sendNextMessage();
+  }
 
   /** Sends the entries that were read, or a mark, if there is either. The stream then goes idle, unless more entries wait. */
   #sendNextMessage(): void {
@@ -380,12 +384,12 @@ class LogCall implements StreamReceiver, LogStream {
     if (buffer === undefined || buffer.length < length)
       buffer = new Uint8Array(2 ** Math.ceil(Math.log2(length)));
     buffer.set(message);
-    this.#call.sendParts([buffer.subarray(0, length)]);
     const sent = buffer;
-    this.#call.onSent(() => {
+    const onSent = (): void => {
       if (this.#spareBuffers.length < SPARE_BUFFERS_MAX && sent.length <= SPARE_BYTES_MAX)
         this.#spareBuffers.push(sent);
-    });
+    };
+    this.#call.send({ parts: [buffer.subarray(0, length)], onSent });
   }
 
   #sendGone(): void {

@@ -5,8 +5,7 @@
  * no disk space and little memory.
  *
  * Compaction goes on meanwhile, but the records that it deletes stay on disk until the view is closed. A client that stops
- * reading must therefore not keep its view. Sending pauses when more than `QUEUED_BYTES_MAX` is queued, and the call fails unless
- * the queue shrinks to half of that limit within `STALL_MS`.
+ * reading must therefore not keep its view. The call fails if sending has to pause for `STALL_MS`.
  */
 import { isFreeze } from "../../../../src/api/freeze-alarm.ts";
 import {
@@ -17,6 +16,7 @@ import {
 } from "../../../../src/api/gen/maintenance.ts";
 import { crc32c } from "../../../../src/base/checksum.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
+import { paceOf } from "../../../../src/base/producer.ts";
 import type { SealedView } from "../../../../src/backend/buffer.ts";
 import {
   Status,
@@ -40,8 +40,7 @@ import type { Replica } from "../../../replica/consensus/replica.ts";
  * The data in one message. With the other fields it fits into 32 KiB; for each larger message, grpc-go clears a buffer of 1 MiB.
  */
 const BLOB_BYTES = 32 * 1024 - 64;
-/** Bytes that may be queued for a slow client. */
-const QUEUED_BYTES_MAX = 1024 * 1024;
+const PACE = paceOf(1024 * 1024);
 const STALL_MS = 60_000;
 /** The most snapshots that each listener sends at a time. Each keeps a view of the store open. */
 const STREAMS_MAX = 8;
@@ -84,7 +83,7 @@ class SnapshotCall implements StreamReceiver {
   readonly #call: StreamCall;
   readonly #streams: SnapshotStreams;
   #begun = false;
-  /** Ends the wait in `#waitForDrain`, if there is one. */
+  /** Ends the wait in `#waitForClient`, if there is one. */
   #endWait: () => void = () => {};
   #remainingBytes = 0;
   /** Storage version of the database, as etcd reports it. */
@@ -198,27 +197,18 @@ class SnapshotCall implements StreamReceiver {
 
   /** Waits while much is queued. Rejects if the client disconnects or stalls. */
   async #waitForClient(): Promise<void> {
-    const call = this.#call;
-    if (!call.ended && call.queuedBytes > QUEUED_BYTES_MAX && !(await this.#waitForDrain())) {
-      throw new QuorateError("deadlineExceeded", STALLED);
-    }
-    if (call.ended) throw new QuorateError("cancelled", "the client went away");
-  }
-
-  /**
-   * Resolves with true once the queue has shrunk to half of `QUEUED_BYTES_MAX` or the call has ended, and with false after
-   * `stallMs`.
-   */
-  #waitForDrain(): Promise<boolean> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(() => resolve(false), this.#streams.stallMs);
-      this.#endWait = () => {
-        clearTimeout(timer);
-        resolve(true);
-      };
-      // `onDrained` takes the limit of the queue, and calls back at half of it.
-      this.#call.onDrained(QUEUED_BYTES_MAX, this.#endWait);
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const onStalled = (): void => reject(new QuorateError("deadlineExceeded", STALLED));
+    let timer: NodeJS.Timeout | undefined;
+    this.#endWait = resolve;
+    this.#call.pull({
+      pace: PACE,
+      produce: () => resolve(),
+      onWait: () => void (timer = setTimeout(onStalled, this.#streams.stallMs)),
     });
+    await promise;
+    clearTimeout(timer);
+    if (this.#call.ended) throw new QuorateError("cancelled", "the client went away");
   }
 }
 

@@ -157,7 +157,7 @@ export class RebuildStream implements StreamReceiver {
     this.#sender = sender;
     const noRoom = new QuorateError("resourceExhausted", "the sender's disk has no room");
     givenUp.addEventListener("abort", () => sender.fail(noRoom), { once: true });
-    sender.attach((chunk) => call.sendParts([chunk]));
+    sender.attach((chunk) => call.send({ parts: [chunk] }));
     const onFence = (): void => sender.fail(outvotedError());
     fence.watchers.add(onFence);
     return await sender.run(sealed.view).finally(() => fence.watchers.delete(onFence));

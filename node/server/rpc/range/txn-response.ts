@@ -110,7 +110,7 @@ class RowsResponse implements Producer {
     call.pull({ account, accountBytes, produce: begin, onWaited: begin });
   }
 
-  /** Only this reservation limits how many reads from disk begin on a congested connection, so it then allows for large values. */
+  /** Only this reservation limits how many reads from disk begin on a congested connection, so it allows for large values. */
   #reservedBytes(room: Room, expectedBytes: number): number {
     return Math.max(expectedBytes, room.isCongested ? this.#context.diskReads.expectedBytes : 0);
   }

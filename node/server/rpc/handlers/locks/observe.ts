@@ -9,6 +9,7 @@ import { KV } from "../../../../../src/api/gen/methods.ts";
 import { EventType } from "../../../../../src/api/gen/mvcc.ts";
 import { copyBytes } from "../../../../../src/base/bytes.ts";
 import { QuorateError } from "../../../../../src/base/errors.ts";
+import type { Pace, Producer } from "../../../../../src/base/producer.ts";
 import { Status, type StreamCall, type StreamReceiver } from "../../../../../src/grpc/service.ts";
 import { failWith } from "../../../../replica/consensus/fail.ts";
 import {
@@ -21,20 +22,21 @@ import {
 } from "./lock-queue.ts";
 import type { LocalCalls } from "../../local-call.ts";
 
-/** Bytes that may wait for a slow client before the watch pauses. */
-const QUEUED_BYTES_MAX = 256 * 1024;
+/** What may wait for a slow client before the watch pauses. */
+const PACE: Pace = { queuedBytesMax: 128 * 1024, resumeBytes: 128 * 1024 };
 
 export function openObserve(local: LocalCalls, call: StreamCall): StreamReceiver {
   return new ObserveCall(sessionOf(local, call), call);
 }
 
-class ObserveCall implements StreamReceiver {
+class ObserveCall implements StreamReceiver, Producer {
+  readonly pace: Pace = PACE;
   readonly #session: Session;
   readonly #call: StreamCall;
   readonly #abort = new AbortController();
   #started = false;
-  /** The `consumed` callbacks of watch responses that `#consumeOnceDrained` is holding back. */
-  #unconsumed: (() => void)[] = [];
+  /** The `consumed` callbacks of watch responses that wait for `produce`. */
+  readonly #unconsumed: (() => void)[] = [];
 
   constructor(session: Session, call: StreamCall) {
     this.#session = session;
@@ -101,7 +103,7 @@ class ObserveCall implements StreamReceiver {
     if (kv === null) return;
     const watch = { key: kv.key, startRevision: (header?.revision ?? 0) + 1 };
     await watchUntil(this.#session, watch, this.#abort.signal, (response, consumed) => {
-      this.#consumeOnceDrained(consumed);
+      if (this.#unconsumed.push(consumed) === 1) this.#call.pull(this);
       for (const event of response.events) {
         if (event.type === EventType.delete) return true;
         this.#call.send(encodeLeaderResponse({ header: response.header, kv: event.kv }));
@@ -111,17 +113,10 @@ class ObserveCall implements StreamReceiver {
   }
 
   /**
-   * Marks a watch response as consumed once the client has received enough of what is queued for it. The watch pauses while too
-   * many responses are unconsumed, so a slow client cannot fill this member's memory.
+   * Marks the watch responses as consumed. The watch pauses while too many are unconsumed, so a slow client cannot fill this
+   * member's memory.
    */
-  #consumeOnceDrained(consumed: () => void): void {
-    this.#unconsumed.push(consumed);
-    const isAlreadyWaiting = this.#unconsumed.length > 1;
-    if (isAlreadyWaiting) return;
-    this.#call.onDrained(QUEUED_BYTES_MAX, () => {
-      const callbacks = this.#unconsumed;
-      this.#unconsumed = [];
-      for (const callback of callbacks) callback();
-    });
+  produce(): void {
+    for (const consumed of this.#unconsumed.splice(0)) consumed();
   }
 }
