@@ -30,8 +30,6 @@ export interface Waiter {
 export interface Holder {
   /** Changes whenever the client has finished a part. Null while the call waits for the member. */
   readonly progress: number | null;
-  /** Changes whenever the client reads anything. A client that is merely slow is not evicted. */
-  readonly readProgress?: number;
   readonly heldBytes: number;
   readonly delaysCompaction?: boolean;
   /** Frees the memory of what can be read again, if it can. */
@@ -45,7 +43,7 @@ export interface Holder {
 /** The client of a holder. */
 export interface Reader {
   /** Changes whenever the client reads anything. A client that is merely slow is not evicted. */
-  readonly readProgress?: number;
+  readonly readProgress: number;
 }
 
 interface Stall {
@@ -72,6 +70,8 @@ export interface ClientBytes {
 /** The default of --grpc-keepalive-timeout, after which a silent client also loses its connection. */
 const PATIENCE_MS = 20_000;
 const SET_ASIDE_MS = 1_000;
+/** For a holder whose client sends, and does not read. */
+const NO_READER: Reader = { readProgress: 0 };
 /** Stalls are measured in sweeps, so that a pause of this process does not count against clients. */
 const SWEEP_MS = 500;
 /** After so many waiters were asked in vain, they are asked again a millisecond later. */
@@ -179,7 +179,7 @@ export class MemoryAccount {
     return waiter.caller.ended === true || (waiter.hasRoom?.() ?? this.freeBytes > 0);
   }
 
-  addHolder(holder: Holder, reader: Reader = holder): void {
+  addHolder(holder: Holder, reader: Reader = NO_READER): void {
     const times = { stalledMs: 0, unreadMs: 0, compactionMs: 0, setAsideMs: SET_ASIDE_MS };
     this.#holders.set(holder, { reader, progress: null, readProgress: 0, ...times });
     this.#startSweeper();
@@ -207,7 +207,7 @@ export class MemoryAccount {
   #check(holder: Holder, stall: Stall): void {
     if (holder.delaysCompaction === true) holder.onCompactionWaiting?.();
     const { progress } = holder;
-    const { readProgress = 0 } = stall.reader;
+    const { readProgress } = stall.reader;
     if (progress === null || progress !== stall.progress) {
       Object.assign(stall, { progress, readProgress, stalledMs: 0, unreadMs: 0, compactionMs: 0 });
       return;

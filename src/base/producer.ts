@@ -63,10 +63,10 @@ export interface Producer {
   /** Makes the response, or begins to. */
   produce(room: Room): void;
   /** Called instead of `produce` when a wait begins. */
-  onWait?(room: Room): void;
+  onWait?(): void;
   /**
    * Called when the wait is over, although other calls may have taken the room again. Without this method, the writer checks the
    * needs anew. If the call ends meanwhile, only a wait for `account` is ever over.
    */
-  onWaited?(room: Room): void;
+  onWaited?(): void;
 }

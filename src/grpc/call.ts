@@ -1,7 +1,7 @@
 /**
  * One gRPC call on one HTTP/2 stream. Services see it as `UnaryCall` or `StreamCall`, and `service.ts` documents those methods.
- * The stream calls `onData`, `onRemoteEnd` and `onLost`. The `MessageReader` calls `onMessage`, `onOversize` and
- * `onMessageMemoryChange`.
+ * Its writer sees an `Outlet`. The stream calls `onData`, `onRemoteEnd` and `onLost`. The `MessageReader` calls `onMessage`,
+ * `onOversize` and `onMessageMemoryChange`.
  *
  * Every call ends in `#close`, after a reply, after a status (`#finish`), or because it was cut short (`#abort`). A unary call is
  * "abandoned" if it was cut short while its handler was running, and the method has no `onCancel` to stop the handler. The
@@ -16,7 +16,6 @@ import type { IterationEndListener, Engine } from "./engine.ts";
 import { ErrorCode, MESSAGE_PREFIX_BYTES, readUint32 } from "./frame.ts";
 import { CALL_BYTES, UNBEGUN_CALL_BYTES } from "./limits.ts";
 import { MessageReader, type MessageSink } from "./receive/message-reader.ts";
-import { writeParts } from "./send/long-message.ts";
 import { lostReply, UNFINISHED } from "./send/lost-reply.ts";
 import { headersBlockWith, statusBlock } from "./send/reply-blocks.ts";
 import { type Outlet, ResponseWriter } from "./send/response-writer.ts";
@@ -33,7 +32,6 @@ import {
   type PartedMessage,
   type MessageCounts,
   type Method,
-  type ReplySource,
   type StreamCall,
   type UnaryCall,
   type StreamReceiver,
@@ -103,13 +101,6 @@ export class Call
   #wasHandlerCalled = false;
   #isAbandoned = false;
   #writer: ResponseWriter | null = null;
-  /** `#drainedCallback` is called when the stream's queue has shrunk to this many bytes. */
-  #drainedAtBytes = 0;
-  #drainedCallback: (() => void) | null = null;
-  /** What `expectReply` has added to the connection's backlog, which counts the bytes that are queued for the client. */
-  #expectedBytes = 0;
-  /** The callback of `onConnectionDrained` that waits for the connection's backlog to shrink; null if none waits. */
-  #connectionDrainedCallback: (() => void) | null = null;
 
   constructor(
     host: CallHost,
@@ -162,42 +153,8 @@ export class Call
     return Math.min(this.#stream.sendWindow, this.#stream.host.sendWindow);
   }
 
-  get queuedBytes(): number {
-    return this.#stream.queuedBytes;
-  }
-
-  get connectionQueuedBytes(): number {
-    return this.#stream.backlog.bytes;
-  }
-
-  get hasBackpressure(): boolean {
-    return this.#stream.backlog.hasBackpressure;
-  }
-
-  get roomBytes(): number {
-    return this.#stream.roomBytes;
-  }
-
-  get awaitsClient(): boolean {
-    return this.#stream.awaitsClient;
-  }
-
   get readProgress(): number {
     return this.#stream.readProgress;
-  }
-
-  onRoom(bytes: number, callback: () => void): void {
-    this.#host.unsent.onRoom(this, bytes, () => this.#runCallback(callback));
-  }
-
-  expectReply(estimatedBytes: number): void {
-    if (this.ended) return;
-    const bytes = Math.trunc(estimatedBytes);
-    this.#expectedBytes += bytes;
-    this.#stream.backlog.expectedBytes += bytes;
-    this.#host.unsent.add(bytes);
-    // No bytes were queued, but the backlog has shrunk, so the connection checks whether waiting calls can continue.
-    if (bytes < 0) this.#stream.host.onQueued(0);
   }
 
   countKept(bytes: number): void {
@@ -274,71 +231,11 @@ export class Call
     this.#stream.host.onQueued(0);
   }
 
-  replyWhole(parts: readonly Uint8Array[]): void {
-    if (this.ended) {
-      this.#onLateAnswer();
-      return;
-    }
-    this.#close(Status.ok);
-    this.#stream.writeUnaryParts(parts);
-  }
-
-  replyParts(size: number, source: ReplySource): void {
-    if (this.ended) {
-      this.#onLateAnswer();
-      source.onDropped();
-      return;
-    }
-    this.#close(Status.ok);
-    this.#stream.writeParts(size, source);
-  }
-
   send(message: Message): void {
     if (this.ended) return;
     if (this.messages !== null) this.messages.sent++;
     if (message instanceof Uint8Array) this.#stream.writeMessage(message);
     else this.#stream.writeMessageParts(message.parts, message.onSent);
-  }
-
-  sendParts(parts: readonly Uint8Array[]): void {
-    if (this.ended) return;
-    if (this.messages !== null) this.messages.sent++;
-    this.#stream.writeMessageParts(parts);
-  }
-
-  async sendLong(message: PartedMessage): Promise<void> {
-    if (this.ended) return;
-    if (this.messages !== null) this.messages.sent++;
-    this.#stream.writePrefix(message.bytes);
-    await writeParts(this, message, (part) => this.#stream.writeBody(part));
-  }
-
-  onSent(callback: () => void): void {
-    this.#stream.onSent(callback);
-  }
-
-  /** Calls back once, when the queue has shrunk to half of `limitBytes`. The other half is room for the next writes. */
-  onDrained(limitBytes: number, callback: () => void): void {
-    if (this.ended) return;
-    this.#drainedAtBytes = limitBytes / 2;
-    if (this.queuedBytes <= this.#drainedAtBytes) callback();
-    else this.#drainedCallback = callback;
-  }
-
-  onConnectionDrained(callback: () => void): void {
-    if (this.ended) return;
-    this.#stopWaitingForConnection();
-    this.#connectionDrainedCallback = () => {
-      this.#connectionDrainedCallback = null;
-      this.#runCallback(callback);
-    };
-    this.#stream.backlog.onDrained(this.#connectionDrainedCallback);
-  }
-
-  #stopWaitingForConnection(): void {
-    if (this.#connectionDrainedCallback !== null)
-      this.#stream.backlog.forget(this.#connectionDrainedCallback);
-    this.#connectionDrainedCallback = null;
   }
 
   end(status: Status, text: string): void {
@@ -443,18 +340,6 @@ export class Call
 
   onQueueShrunk(): void {
     this.#writer?.onQueueShrunk();
-    const callback = this.#drainedCallback;
-    if (callback === null || this.ended || this.queuedBytes > this.#drainedAtBytes) return;
-    this.#drainedCallback = null;
-    this.#runCallback(callback);
-  }
-
-  #runCallback(callback: () => void): void {
-    try {
-      callback();
-    } catch (error) {
-      this.onThrown(error);
-    }
   }
 
   /**
@@ -587,15 +472,14 @@ export class Call
    */
   #abort(status: Status): void {
     const wasHandlerCalled = this.#wasHandlerCalled;
-    const isWaitingForDrain =
-      this.#connectionDrainedCallback !== null || this.#writer?.awaitsConnection === true;
+    const isWaiting = this.#writer?.awaitsConnection === true;
     this.#close(status);
     if (this.#method.kind !== "unary" || !wasHandlerCalled) return;
     const { onCancel } = this.#method;
     if (onCancel === null) {
-      // If the handler waited in `onConnectionDrained`, `#close` has dropped its callback. The handler will then never answer,
+      // If the handler waited for the connection, `#close` has dropped that wait. The handler will then never answer,
       // so the connection would count the call forever.
-      if (isWaitingForDrain) return;
+      if (isWaiting) return;
       this.#isAbandoned = true;
       this.#host.onAbandoned(1);
       return;
@@ -609,13 +493,10 @@ export class Call
 
   /** Marks the call as ended. Its stream may still have bytes to send. */
   #close(status: Status, text: string = ""): void {
-    if (this.#expectedBytes > 0) this.expectReply(-this.#expectedBytes);
     this.#writer?.close();
     this.ended = true;
     const { engine } = this.#host;
     if (this.deadlineSlot >= 0) engine.deadlines.leave(this);
-    this.#drainedCallback = null;
-    this.#stopWaitingForConnection();
     this.#keptRequest = null;
     this.#reader?.release(this);
     if (this.#receiver !== null) engine.defer(this);

@@ -85,42 +85,6 @@ export interface ServerCall {
   messages?: MessageCounts | null;
   /** Has the producer make one response as soon as there is room for it. That may be at once, and is if the call has ended. */
   pull(producer: Producer): void;
-  /**
-   * Calls back once the socket has sent all that was queued so far, so that the memory of its parts may be reused. The callback
-   * can be up to a second late. It never comes for parts that were dropped, nor if the connection is lost.
-   */
-  onSent(callback: () => void): void;
-  /** Bytes queued for all calls of this kind (unary or streaming) on the connection, this call included. */
-  readonly connectionQueuedBytes: number;
-  /** Whether so much is queued on the connection that the service should produce more only after `onConnectionDrained`. */
-  readonly hasBackpressure: boolean;
-  /**
-   * Calls back once, when the connection's queue has shrunk to half of its limit. Waiting calls are served in order. Does not
-   * call back after the call has ended.
-   */
-  onConnectionDrained(callback: () => void): void;
-  /**
-   * Counts a reply of about `bytes` bytes as queued until the call has ended. Call this before a slow read of the reply's data.
-   * Otherwise many such reads could begin before any of them causes backpressure. A negative number takes bytes back.
-   */
-  expectReply(bytes: number): void;
-  /**
-   * The largest message that the service should send now. There is no limit while the connection has room in the account for
-   * unsent bytes. Otherwise it is what the client can receive at once.
-   */
-  readonly roomBytes: number;
-  /** Whether nothing more can be sent until the client reads. */
-  readonly awaitsClient: boolean;
-  /**
-   * Changes whenever the client reads, even within one message. While the call only waits for its turn on the connection, reading
-   * another call counts too.
-   */
-  readonly readProgress?: number;
-  /**
-   * Calls back once, in a later iteration of the event loop, when `roomBytes` has reached `bytes`. Other calls may take that room
-   * first.
-   */
-  onRoom(bytes: number, callback: () => void): void;
   /** Ends the call with a status, after the queued messages. `text` is sent as grpc-message. */
   end(status: Status, text: string): void;
   /**
@@ -168,10 +132,6 @@ export interface UnaryCall extends ServerCall {
   reply(message: Message): void;
   /** Like `reply`, but pulls the parts as the client receives them, so that the reply is never in memory as a whole. */
   write(reply: LongReply): void;
-  /** Like `reply`, but does not copy the message, which is the concatenation of `parts`. They must not change afterwards. */
-  replyWhole(parts: readonly Uint8Array[]): void;
-  /** Sends a reply of `size` bytes in parts, so that a large one is never in memory as a whole. */
-  replyParts(size: number, source: ReplySource): void;
 }
 
 /** A message of a stream that is read part by part while it is sent, so that it is never in memory as a whole. */
@@ -203,17 +163,6 @@ export interface StreamCall extends ServerCall {
    * Gives this stream's writer to a call whose responses travel on the stream. The stream itself must neither pull nor write.
    */
   carry(call: Framing): Pick<UnaryCall & StreamCall, "pull" | "write">;
-  /** Queues one message in parts, which must not change afterwards. */
-  sendParts(parts: readonly Uint8Array[]): void;
-  /**
-   * Sends one message as fast as the client reads it. Until this resolves, the service must neither send nor wait on the call. It
-   * rejects if a part does, and may never settle if the call ends.
-   */
-  sendLong(message: PartedMessage): Promise<void>;
-  /** Bytes queued by `send` that the socket has not taken yet. The service must keep them bounded. */
-  readonly queuedBytes: number;
-  /** Calls back once, as soon as `queuedBytes` is at most half of `limitBytes`, the caller's own limit for the queue. */
-  onDrained(limitBytes: number, callback: () => void): void;
 }
 
 /** How a kind of call puts long messages on its transport. Only its writer uses this. */
@@ -290,7 +239,7 @@ export interface Limits {
   readonly abusiveFramesPerSecondMax: number;
   /** The last limit for the bytes that are queued for one connection, which is closed beyond it. */
   readonly connectionQueueBytesMax: number;
-  /** Once this much is queued for a connection, services should wait before producing more (`ServerCall.hasBackpressure`). */
+  /** Once this much is queued for a connection, it is congested (`Room.isCongested`). */
   readonly backpressureBytes: number;
   /** The last limit for unfinished messages and headers, in a server without `EngineOptions.requestLimits`. */
   readonly heldBytesMax: number;

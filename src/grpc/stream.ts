@@ -35,7 +35,7 @@ import { UNREAD } from "./send/lost-reply.ts";
 import type { OutputBuffer } from "./send/output.ts";
 import { HEADERS_FRAME, TRAILERS_OK_BLOCK, TRAILERS_OK_FRAME } from "./send/reply-blocks.ts";
 import { SendQueue } from "./send/send-queue.ts";
-import { type UnsentShare, StreamShare } from "./send/unsent-share.ts";
+import type { UnsentShare } from "./send/unsent-share.ts";
 import type { Failure, ReplySource } from "./service.ts";
 
 /** The user of a stream: a gRPC call or an HTTP request. */
@@ -130,8 +130,6 @@ export class Stream {
   headersSent = false;
   /** Null if nothing is queued. */
   #queue: SendQueue | null = null;
-  /** The queued bytes that count toward the server's budget. Null until something is queued. */
-  #share: StreamShare | null = null;
   /** When `endIfUnread` first saw the stream without window, and its `#dequeuedBytes` at that time. */
   #stall: { readonly sinceMs: number; readonly dequeuedBytes: number } | null = null;
   #source: ReplySource | null = null;
@@ -160,20 +158,7 @@ export class Stream {
     return this.#queue?.bytes ?? 0;
   }
 
-  /** See `StreamCall.roomBytes`. */
-  get roomBytes(): number {
-    const { host } = this;
-    const windowBytes = this.#queue === null ? Math.min(this.sendWindow, host.sendWindow) : 0;
-    return host.unsent?.roomFor(windowBytes) ?? Infinity;
-  }
-
-  /** See `StreamCall.awaitsClient`. */
-  get awaitsClient(): boolean {
-    const { host } = this;
-    return Math.min(this.sendWindow, host.sendWindow) <= 0 || host.unsent?.isSocketFull === true;
-  }
-
-  /** See `StreamCall.readProgress`. */
+  /** See `Outlet.readProgress`. */
   get readProgress(): number {
     return this.sendWindow > 0 ? (this.host.dataBytes ?? 0) : this.#dequeuedBytes;
   }
@@ -245,7 +230,7 @@ export class Stream {
     queue.push(prefixOf(size));
     for (const part of parts) if (part.length > 0) queue.push(part);
     this.#countAndPump(MESSAGE_PREFIX_BYTES + size);
-    if (onSent !== undefined) this.onSent(onSent);
+    if (onSent !== undefined) this.#onSent(onSent);
   }
 
   /** Begins a message of `size` bytes. */
@@ -278,7 +263,7 @@ export class Stream {
   }
 
   /** Calls back once the socket has sent all that was queued so far; never if it is dropped. */
-  onSent(callback: () => void): void {
+  #onSent(callback: () => void): void {
     if (this.queuedBytes === 0) this.host.onSent(callback);
     else
       (this.#sentCallbacks ??= new ByteCallbacks()).add(
@@ -389,8 +374,7 @@ export class Stream {
   }
 
   #countQueued(bytes: number): void {
-    const { unsent } = this.host;
-    if (unsent !== undefined) (this.#share ??= new StreamShare(unsent)).add(bytes);
+    this.host.unsent?.add(bytes);
     this.backlog.bytes += bytes;
     this.host.onQueued(bytes);
   }
@@ -447,7 +431,7 @@ export class Stream {
     if (this.#sourceBytesLeft <= 0) this.#source = null;
     (this.#queue ??= new SendQueue()).push(part);
     this.#countQueued(length);
-    this.onSent(() => source.onSent(part));
+    this.#onSent(() => source.onSent(part));
     return length;
   }
 

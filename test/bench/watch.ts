@@ -28,9 +28,7 @@ const scheduler: Scheduler = {
 };
 
 class CountingSink implements WatchSink {
-  readonly queuedBytes = 0;
-  readonly connectionQueuedBytes = 0;
-  readonly hasBackpressure = false;
+  readonly unreadBytes = 0;
   readonly #encode: boolean;
   events = 0;
   bytes = 0;
@@ -46,8 +44,6 @@ class CountingSink implements WatchSink {
     const header = { ids: HEADER_IDS, revision, raftTerm: 2 };
     this.bytes += encodeWatchEventsRaw(header, watchId, events, fragment).length;
   }
-
-  onDrained(): void {}
 }
 
 const HEADER_IDS = new HeaderIds(0x1234_5678_9abc_def0n, 0xfedc_ba98_7654_3210n);

@@ -8,7 +8,6 @@ import type { MethodSpec } from "../../../src/api/method.ts";
 import { copyBytes } from "../../../src/base/bytes.ts";
 import type { Producer } from "../../../src/base/producer.ts";
 import { type Outlet, ResponseWriter } from "../../../src/grpc/send/response-writer.ts";
-import { readParts, takeRoom } from "../../../src/grpc/send/long-message.ts";
 import { type UnsentShare, StreamShare } from "../../../src/grpc/send/unsent-share.ts";
 import {
   Status,
@@ -36,7 +35,7 @@ export type Caller = Pick<ServerCall, "header" | "remoteAddress" | "certificate"
   readonly parent?: Pick<ServerCall, "ended"> | null;
   /** Counts the messages of a stream until they are consumed. */
   readonly unsent?: UnsentShare;
-  /** See `StreamCall.readProgress`. */
+  /** See `Outlet.readProgress`. */
   readonly readProgress?: number;
 };
 
@@ -46,7 +45,9 @@ export interface LocalListener {
   onMessage(message: Uint8Array): void;
   /** Takes the place of `onMessage` for a reply that comes in parts. Only a unary call needs it. */
   onParts?(reply: PartedReply): void;
-  /** Takes the place of `onMessage` for `StreamCall.sendLong`, and settles like it. Without it, the parts are joined. */
+  /**
+   * Takes the place of `onMessage` for `StreamCall.write`, and resolves once it has read all. Without it, the parts are joined.
+   */
   onLongMessage?(message: PartedMessage): Promise<void>;
   /** Called exactly once, unless the caller canceled. `openStream` may call it before it returns. */
   onEnd(status: Status, text: string): void;
@@ -160,7 +161,7 @@ export class LocalCalls {
  * - The caller sees a `LocalStream`, which has `write`, `halfClose`, `consumed`, and `cancel`. It ends the call with `cancel`.
  *
  * Every end goes through `#close`. There is no socket, so the bytes that count as queued are those that the listener has not
- * consumed yet. A method that waits for its queue to drain therefore waits for the listener.
+ * consumed yet. The call's writer therefore waits for the listener.
  */
 class LocalCall implements UnaryCall, StreamCall, Outlet {
   readonly backlog = null;
@@ -181,14 +182,9 @@ class LocalCall implements UnaryCall, StreamCall, Outlet {
   #receiver: StreamReceiver | null = null;
   /** The bytes that the listener has received, but not yet reported as consumed. */
   #unconsumedBytes = 0;
-  /** Those bytes and the expected ones in the caller's share, if it has one. */
+  /** Those bytes in the caller's share, if it has one. */
   readonly #share: StreamShare | null;
   #writer: ResponseWriter | null = null;
-  #expectedBytes = 0;
-  #isSendingLong = false;
-  /** `#onDrained` is called once `#unconsumedBytes` has fallen to this. */
-  #drainedBytesMax = 0;
-  #onDrained: (() => void) | null = null;
 
   constructor(options: LocalCallsOptions, caller: Caller, path: string, listener: LocalListener) {
     this.#options = options;
@@ -225,44 +221,8 @@ class LocalCall implements UnaryCall, StreamCall, Outlet {
     return this.#unconsumedBytes > 0 || (this.#writer?.partBytes ?? 0) > 0 ? 0 : Infinity;
   }
 
-  get queuedBytes(): number {
-    return this.#unconsumedBytes;
-  }
-
-  get connectionQueuedBytes(): number {
-    return this.#unconsumedBytes;
-  }
-
-  get hasBackpressure(): boolean {
-    return false;
-  }
-
-  onConnectionDrained(callback: () => void): void {
-    callback();
-  }
-
-  get roomBytes(): number {
-    return this.#caller.unsent?.roomFor(this.#unconsumedBytes === 0 ? Infinity : 0) ?? Infinity;
-  }
-
-  get awaitsClient(): boolean {
-    const isUnread = this.#isSendingLong || this.#unconsumedBytes > 0;
-    return isUnread || this.#caller.unsent?.isSocketFull === true;
-  }
-
   get readProgress(): number {
     return this.#caller.readProgress ?? 0;
-  }
-
-  onRoom(bytes: number, callback: () => void): void {
-    this.#caller.unsent?.onRoom(this, bytes, () => this.#runGuarded(callback));
-  }
-
-  expectReply(estimatedBytes: number): void {
-    if (this.ended) return;
-    const bytes = Math.trunc(estimatedBytes);
-    this.#expectedBytes += bytes;
-    this.#share?.add(bytes);
   }
 
   header(name: string): string | undefined {
@@ -292,7 +252,12 @@ class LocalCall implements UnaryCall, StreamCall, Outlet {
   sendHeader(): void {}
 
   reply(message: Message): void {
-    if (!this.ended) this.#replyWithoutCopy(copyMessage(message));
+    if (this.ended) return;
+    const copy = copyMessage(message);
+    if (copy.length > SHORT_BYTES_MAX && this.#share !== null)
+      return this.#replyInParts(copy.length, copy);
+    this.#listener.onMessage(copy);
+    this.end(Status.ok, "");
   }
 
   pull(producer: Producer): void {
@@ -323,64 +288,13 @@ class LocalCall implements UnaryCall, StreamCall, Outlet {
     this.end(Status.internal, "internal server error");
   }
 
-  replyWhole(parts: readonly Uint8Array[]): void {
-    if (!this.ended) this.#replyWithoutCopy(Buffer.concat(parts));
-  }
-
-  replyParts(size: number, source: ReplySource): void {
-    if (this.ended) return source.onDropped();
-    this.#replyInParts(size, source);
-  }
-
   send(message: Message): void {
-    if (!this.ended) this.#sendWithoutCopy(copyMessage(message));
-  }
-
-  sendParts(parts: readonly Uint8Array[]): void {
-    if (!this.ended) this.#sendWithoutCopy(Buffer.concat(parts));
-  }
-
-  async sendLong(message: PartedMessage): Promise<void> {
     if (this.ended) return;
-    if (this.#listener.onLongMessage === undefined)
-      return this.sendParts(await readParts(this, message));
+    const copy = copyMessage(message);
     if (this.messages !== null) this.messages.sent++;
-    this.#isSendingLong = true;
-    let heldBytes = 0;
-    // Each part counts as unsent until the listener asks for the next.
-    const parts = message.parts.map((part) => {
-      const read = async (): Promise<Uint8Array> => {
-        this.expectReply(-heldBytes);
-        this.#isSendingLong = false;
-        await takeRoom(this, (heldBytes = part.bytes));
-        this.#isSendingLong = true;
-        return await part.read();
-      };
-      return { bytes: part.bytes, read };
-    });
-    await this.#listener.onLongMessage({ bytes: message.bytes, parts });
-    this.expectReply(-heldBytes);
-    this.#isSendingLong = false;
-  }
-
-  #sendWithoutCopy(message: Uint8Array): void {
-    if (this.messages !== null) this.messages.sent++;
-    this.#unconsumedBytes += message.length;
-    this.#share?.add(message.length);
-    this.#listener.onMessage(message);
-  }
-
-  /** Calls back at once, because `sendParts` has already copied the parts. */
-  onSent(callback: () => void): void {
-    callback();
-  }
-
-  /** As on a network call, calls back once the queued bytes have fallen to half of `limitBytes`. */
-  onDrained(limitBytes: number, callback: () => void): void {
-    if (this.ended) return;
-    this.#drainedBytesMax = limitBytes / 2;
-    if (this.#unconsumedBytes <= this.#drainedBytesMax) callback();
-    else this.#onDrained = callback;
+    this.#unconsumedBytes += copy.length;
+    this.#share?.add(copy.length);
+    this.#listener.onMessage(copy);
   }
 
   end(status: Status, text: string): void {
@@ -403,10 +317,6 @@ class LocalCall implements UnaryCall, StreamCall, Outlet {
     this.#unconsumedBytes -= bytes;
     this.#share?.add(-bytes);
     this.#writer?.onQueueShrunk();
-    const callback = this.#onDrained;
-    if (callback === null || this.ended || this.#unconsumedBytes > this.#drainedBytesMax) return;
-    this.#onDrained = null;
-    this.#runGuarded(callback);
   }
 
   cancel(status: Status): void {
@@ -417,24 +327,14 @@ class LocalCall implements UnaryCall, StreamCall, Outlet {
     if (method?.kind === "unary") this.#runGuarded(() => method.onCancel?.(this));
   }
 
-  /** Ends the call with a reply. The listener keeps `message`, so nothing else may use those bytes. */
-  #replyWithoutCopy(message: Uint8Array): void {
-    if (message.length > SHORT_BYTES_MAX && this.#share !== null)
-      return this.#replyInParts(message.length, message);
-    this.#listener.onMessage(message);
-    this.end(Status.ok, "");
-  }
-
   #replyInParts(size: number, source: ReplySource | Uint8Array): void {
     this.#listener.onParts?.(new PartedReply(size, source, this.#caller, this.#caller.unsent));
     this.end(Status.ok, "");
   }
 
   #close(status: Status, text: string = ""): void {
-    this.expectReply(-this.#expectedBytes);
     this.#writer?.close();
     this.ended = true;
-    this.#onDrained = null;
     this.#closeReceiver();
     if (this.#method === null) return;
     const elapsedMs = performance.now() - this.#startMs;

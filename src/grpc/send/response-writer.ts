@@ -102,10 +102,10 @@ export class ResponseWriter implements Room, Holder {
     wait(
       this.#guarded(() => {
         if (producer.onWaited === undefined) this.pull(producer);
-        else producer.onWaited(this);
+        else producer.onWaited();
       }),
     );
-    producer.onWait?.(this);
+    producer.onWait?.();
   }
 
   /** See `UnaryCall.write` and `StreamCall.write`. */

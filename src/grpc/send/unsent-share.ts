@@ -10,13 +10,6 @@ import { ConnectionShare } from "../connection-share.ts";
 /** Even without room, a stream may send this much if it can go straight to the socket. */
 const UNQUEUED_BYTES_MAX = 65_536;
 
-/** The part of `StreamCall` that waits for room. */
-interface RoomSeeker extends Caller {
-  readonly ended: boolean;
-  readonly roomBytes: number;
-  readonly awaitsClient: boolean;
-}
-
 /** The unsent bytes of one connection: those in the queues of its streams, and those in the queue of its socket. */
 export class UnsentShare extends ConnectionShare {
   readonly #socket: Writable;
@@ -37,17 +30,7 @@ export class UnsentShare extends ConnectionShare {
     return !this.hasRoom && (this.account.isNeeded || this.account.freeBytes <= 0);
   }
 
-  /** See `StreamCall.onRoom`. */
-  onRoom(call: RoomSeeker, bytes: number, callback: () => void): void {
-    this.account.wait({
-      caller: call,
-      hasRoom: () => call.roomBytes >= bytes,
-      awaitsClient: () => call.awaitsClient,
-      resume: () => (call.ended ? undefined : callback()),
-    });
-  }
-
-  /** Returns `StreamCall.roomBytes` for a stream that can pass `sendableBytes` to the connection now. */
+  /** Returns `Room.bytes` for a stream that can pass `sendableBytes` to the connection now. */
   roomFor(sendableBytes: number): number {
     if (this.hasRoom) return Infinity;
     return this.isSocketFull ? 0 : Math.min(sendableBytes, UNQUEUED_BYTES_MAX);
@@ -61,7 +44,7 @@ export class UnsentShare extends ConnectionShare {
   }
 }
 
-/** The part of a connection's share that belongs to one stream. */
+/** The part of a connection's share that belongs to one call without a stream of its own. */
 export class StreamShare {
   bytes = 0;
   readonly #unsent: UnsentShare;
@@ -70,7 +53,7 @@ export class StreamShare {
     this.#unsent = account;
   }
 
-  /** Counts `bytes` more, or fewer if negative. The share stops at 0, because a stream also sends bytes that were not counted. */
+  /** Counts `bytes` more, or fewer if negative. The share stops at 0, because a canceled call has given back all its bytes. */
   add(bytes: number): void {
     const change = Math.max(bytes, -this.bytes);
     this.bytes += change;

@@ -204,7 +204,7 @@ export class CatchUp {
     if (watcher.minRevision >= next) return;
     if (shared?.hasEventsFor(watcher) === true) {
       let response = shared.responseOf(watcher, this.#options.responseBytesMax(watcher));
-      if (response.bytes >= watcher.stream.roomBytes) {
+      if (response.bytes >= watcher.stream.room.bytes) {
         // The smallest response has one revision.
         response = shared.responseOf(watcher, 1);
         watcher.neededBytes = response.bytes;

@@ -18,9 +18,7 @@ type EventsListener = (watchId: WatchId, revision: number) => void;
 
 export class Shadow implements WatchSink {
   readonly isShadow = true;
-  readonly queuedBytes = 0;
-  readonly connectionQueuedBytes = 0;
-  readonly hasBackpressure = false;
+  readonly unreadBytes = 0;
   readonly #store: WatchStore;
   readonly #stream: WatchStream;
   /** For each watcher, a revision from which on the shadow has seen no event. */
@@ -68,7 +66,4 @@ export class Shadow implements WatchSink {
     this.#quietFrom.set(watchId, revision + 1);
     this.#onEvents?.(watchId, revision);
   }
-
-  /** Never called, because nothing is queued. */
-  onDrained(): void {}
 }

@@ -11,6 +11,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { MemoryAccount } from "../../base/memory-account.ts";
+import { ONE_AT_A_TIME, type Pace } from "../../base/producer.ts";
 import type { Random } from "../../base/ports.ts";
 import { isNeverReached } from "../../base/revision-limit.ts";
 import { CatchUp } from "./catch-up.ts";
@@ -33,8 +34,7 @@ import { WatchersByState } from "./watchers-by-state.ts";
 
 /** Size of the unsent data of a stream at which its watchers must wait. */
 export const STREAM_BYTES_MAX: number = 1024 * 1024;
-/** A connection with this much unsent data is busy, which lowers the limit of its streams to `BUSY_STREAM_BYTES_MAX`. */
-const BUSY_CONNECTION_BYTES = 8 * 1024 * 1024;
+/** The limit of a stream while its connection is busy: see `Room`. */
 const BUSY_STREAM_BYTES_MAX = 64 * 1024;
 /** The interval between progress notifications is longer by a random share of up to this much. */
 const NOTIFY_JITTER = 0.1;
@@ -77,6 +77,8 @@ export class WatchStore {
   #history: History;
   readonly #options: WatchStoreOptions;
   readonly #streamBytesMax: number;
+  readonly #busyBytesMax: number;
+  readonly #pace: Pace;
   /** The newest revision that synced watchers have got. */
   #revision: number;
   readonly #states = new WatchersByState(() => this.#history);
@@ -94,6 +96,9 @@ export class WatchStore {
     this.#history = options.history;
     this.#revision = options.history.revision;
     this.#streamBytesMax = options.streamBytesMax ?? STREAM_BYTES_MAX;
+    this.#busyBytesMax = Math.min(this.#streamBytesMax, BUSY_STREAM_BYTES_MAX);
+    const ifBusy = paceBelow(this.#busyBytesMax);
+    this.#pace = { ...paceBelow(this.#streamBytesMax), ifBusy, ifCongested: ONE_AT_A_TIME };
     this.#pending = new PendingEvents({
       scheduler: options.scheduler,
       history: () => this.#history,
@@ -107,10 +112,10 @@ export class WatchStore {
       scheduler: options.scheduler,
       history: () => this.#history,
       revision: () => this.#revision,
-      isOpen: (watcher) => !this.#isOverLimit(watcher.stream, watcher.neededBytes),
+      isOpen: (watcher) => watcher.stream.takes(watcher.neededBytes),
       // A response may exceed this by one revision, which should still fit into the room.
       responseBytesMax: ({ stream }) =>
-        Math.min(this.#bytesMaxOf(stream), Math.max(1, stream.roomBytes / 2)),
+        Math.min(this.#bytesMaxOf(stream), Math.max(1, stream.room.bytes / 2)),
       deliver: (watcher, events) => this.#deliverEvents(watcher, events),
       readAhead: options.readAhead,
       deliverPacked: (watcher, packed) => this.#deliverPacked(watcher, packed),
@@ -144,8 +149,8 @@ export class WatchStore {
   #deliverPending(watcher: Watcher, pending: readonly Uint8Array[]): void {
     const { stream, pendingBytes } = watcher;
     // The events can be divided when they are read again, so the stream waits only until the first one has room.
-    const isBlocked = this.#isOverLimit(stream, pending[0]?.length);
-    if (isBlocked || pendingBytes > stream.roomBytes || this.#exceedsBusyLimit(watcher, pending)) {
+    const isBlocked = !stream.takes(pending[0]?.length);
+    if (isBlocked || pendingBytes > stream.room.bytes || this.#exceedsBusyLimit(watcher, pending)) {
       this.#fallBehind(watcher, watcher.pendingFrom);
       return;
     }
@@ -234,7 +239,7 @@ export class WatchStore {
     let oldestNeeded = this.#revision + 1;
     const isAnyBehind = this.slowWatcherCount > 0;
     for (const stream of this.#streams) {
-      queuedBytes += stream.sink.queuedBytes;
+      queuedBytes += stream.sink.unreadBytes;
       if (!isAnyBehind) continue;
       for (const watcher of stream.watchers.values()) {
         if (isBehind(watcher.state)) oldestNeeded = Math.min(oldestNeeded, watcher.minRevision);
@@ -244,7 +249,7 @@ export class WatchStore {
   }
 
   open(sink: WatchSink): WatchStream {
-    const stream = new WatchStream(sink);
+    const stream = new WatchStream(sink, this.#pace, (open) => this.#catchUp.unpark(open));
     this.#streams.add(stream);
     return stream;
   }
@@ -347,7 +352,7 @@ export class WatchStore {
       const isUpToDate = stream.watchers.values().every((watcher) => this.#isUpToDate(watcher));
       stream.progress = { revision: this.#revision, isUpToDate };
     }
-    if (stream.watchers.size === 0 || this.#isOverLimit(stream)) return;
+    if (stream.watchers.size === 0 || !stream.takes()) return;
     if (stream.progress.isUpToDate) this.#deliver(stream, "progress", ALL_WATCHERS, NO_EVENTS);
   }
 
@@ -360,9 +365,7 @@ export class WatchStore {
     this.#flushAll();
     const watchers = [...stream.watchers.values()];
     const isNotified = (watcher: Watcher): boolean =>
-      (notifiesAll || watcher.progressNotify) &&
-      this.#isUpToDate(watcher) &&
-      !this.#isOverLimit(stream);
+      (notifiesAll || watcher.progressNotify) && this.#isUpToDate(watcher) && stream.takes();
     // Without a notification, the client resumes at `resumeRevision`, which must be known (not 0) and not compacted.
     const canResume = (watcher: Watcher): boolean =>
       isNotified(watcher) || watcher.resumeRevision >= Math.max(1, compactRevision);
@@ -407,7 +410,7 @@ export class WatchStore {
   /** Sends a progress notification if the watcher has had no events for a whole interval, and begins the next interval. */
   #notify(watcher: Watcher): void {
     const { stream, idle, id } = watcher;
-    if (idle && watcher.pending === null && this.#isUpToDate(watcher) && !this.#isOverLimit(stream))
+    if (idle && watcher.pending === null && this.#isUpToDate(watcher) && stream.takes())
       this.#deliver(stream, "progress", id, NO_EVENTS);
     watcher.idle = true;
   }
@@ -475,7 +478,7 @@ export class WatchStore {
     // A full stream is the client's fault, unless the response for a held watcher may have filled it.
     // A blocked stream without unsent data is not full. It waits for room that other streams have taken.
     const { blocked, heldCount, sink } = watcher.stream;
-    const isFull = blocked && sink.queuedBytes > 0;
+    const isFull = blocked && sink.unreadBytes > 0;
     if (!isFull || heldCount > 0) this.#states.held.add(watcher, this.#options.scheduler.now());
   }
 
@@ -496,32 +499,8 @@ export class WatchStore {
   }
 
   /** Limit for the unsent data of a stream. It is lower if its connection has much unsent data. */
-  #bytesMaxOf({ sink }: WatchStream): number {
-    const isBusy = sink.connectionQueuedBytes >= BUSY_CONNECTION_BYTES;
-    return isBusy ? Math.min(this.#streamBytesMax, BUSY_STREAM_BYTES_MAX) : this.#streamBytesMax;
-  }
-
-  /**
-   * Returns whether the unsent data of the stream has reached its limit, or there is no room for a response of `neededBytes`. If
-   * so, it also blocks the stream until that has changed. Its watchers then continue from the history.
-   */
-  #isOverLimit(stream: WatchStream, neededBytes: number = 0): boolean {
-    if (stream.blocked) return true;
-    const { sink } = stream;
-    // A connection has backpressure if the client does not read some of its streams. The limit is then one byte, so that a stream
-    // that the client does read still gets one response at a time.
-    const bytesMax = sink.hasBackpressure ? 1 : this.#bytesMaxOf(stream);
-    const isFull = sink.isSendingPacked === true || sink.queuedBytes >= bytesMax;
-    if (!isFull && stream.roomBytes > neededBytes) return false;
-    stream.blocked = true;
-    const unblock = (): void => {
-      stream.blocked = false;
-      if (!stream.closed) this.#catchUp.unpark(stream);
-    };
-    // The sink calls back at half of the size that it is given, which is a quarter of `bytesMax`.
-    if (isFull) sink.onDrained(bytesMax / 2, unblock);
-    else sink.onRoom?.(neededBytes + 1, unblock);
-    return true;
+  #bytesMaxOf({ room }: WatchStream): number {
+    return room.isBusy ? this.#busyBytesMax : this.#streamBytesMax;
   }
 
   /**
@@ -529,9 +508,7 @@ export class WatchStore {
    * history, in smaller parts. A single event cannot be divided, so it is never too large.
    */
   #exceedsBusyLimit({ stream, pendingBytes }: Watcher, events: readonly Uint8Array[]): boolean {
-    if (events.length === 1 || stream.sink.connectionQueuedBytes < BUSY_CONNECTION_BYTES)
-      return false;
-    return pendingBytes > this.#bytesMaxOf(stream);
+    return events.length !== 1 && stream.room.isBusy && pendingBytes > this.#busyBytesMax;
   }
 
   #deliverPacked(watcher: Watcher, packed: PackedEvents): void {
@@ -550,4 +527,9 @@ export class WatchStore {
   ): void {
     stream.sink.deliver({ kind, watchId, revision, compactRevision, events, fragment: false });
   }
+}
+
+/** A stream waits once it has `bytesMax`, until a quarter of that is left. */
+function paceBelow(bytesMax: number): Pace {
+  return { queuedBytesMax: bytesMax - 1, resumeBytes: bytesMax / 4 };
 }

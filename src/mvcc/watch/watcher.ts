@@ -1,6 +1,7 @@
 /** Declares watchers, the streams to which they belong, and their responses. */
 import type { Key } from "../../base/bytes.ts";
 import type { Change, EventRecord, KeySpan } from "../change.ts";
+import type { Pace, Producer, Room } from "../../base/producer.ts";
 import type { PackedEvents } from "./packed-events.ts";
 import type { WatcherState } from "./watcher-state.ts";
 
@@ -53,21 +54,11 @@ export interface WatchResponseContent {
 export interface WatchSink {
   deliver(response: WatchResponseContent): void;
   /** Size of the responses that the transport has not sent yet. */
-  readonly queuedBytes: number;
-  /** Calls back once, in a later iteration of the event loop, when `queuedBytes` has fallen to half of `limitBytes`. */
-  onDrained(limitBytes: number, callback: () => void): void;
-  /** Size of the unsent data in all streams of the connection, including this one. */
-  readonly connectionQueuedBytes: number;
-  /** Whether the connection has so much unsent data that only a stream with nothing queued should get more. */
-  readonly hasBackpressure: boolean;
-  /** The largest response for which the member has memory now. Absent, like `onRoom`, if there is never a limit. */
-  readonly roomBytes?: number;
-  /** Calls back once, in a later iteration of the event loop, when `roomBytes` has reached `bytes`. */
-  onRoom?(bytes: number, callback: () => void): void;
+  readonly unreadBytes: number;
+  /** Makes the producer wait if the client cannot take a response now. Absent if it always can. */
+  pull?(producer: Producer): void;
   /** Only for a forwarded stream: a watcher ends if the `packed` events of one revision take more. */
   readonly packedBytesMax?: number;
-  /** Whether `packed` events are still being sent. The stream then counts as full until `onDrained`. */
-  readonly isSendingPacked?: boolean;
   /** Set if the stream has no client. See shadow.ts. */
   readonly isShadow?: true;
 }
@@ -185,9 +176,15 @@ export class Watcher {
   }
 }
 
+const NO_LIMIT = { bytes: Infinity, isBusy: false };
+
 /** The watchers of a client's stream. Only `WatchStore` changes it. */
-export class WatchStream {
+export class WatchStream implements Producer {
   readonly sink: WatchSink;
+  readonly pace: Pace;
+  /** The room that the next response needs, and the room that there is. */
+  neededBytes = 0;
+  room: Pick<Room, "bytes" | "isBusy"> = NO_LIMIT;
   readonly watchers: Map<WatchId, Watcher> = new Map();
   /** Whether the stream has too much unsent data, or no room for more. Its watchers later continue from the history. */
   blocked = false;
@@ -204,13 +201,37 @@ export class WatchStream {
   progress: { readonly revision: number; readonly isUpToDate: boolean } | null = null;
   /** Where `pickId` continues. */
   nextId = 0;
+  readonly #onUnblocked: (stream: WatchStream) => void;
 
-  constructor(sink: WatchSink) {
+  constructor(sink: WatchSink, pace: Pace, onUnblocked: (stream: WatchStream) => void) {
     this.sink = sink;
+    this.pace = pace;
+    this.#onUnblocked = onUnblocked;
   }
 
-  get roomBytes(): number {
-    return this.sink.roomBytes ?? Infinity;
+  /**
+   * Returns whether a response of `bytes` can be sent now. If not, the stream is blocked until that has changed. Its watchers
+   * then continue from the history.
+   */
+  takes(bytes: number = 0): boolean {
+    if (this.blocked) return false;
+    this.neededBytes = bytes + 1;
+    this.sink.pull?.(this);
+    return !this.blocked;
+  }
+
+  /** The caller of `takes` makes the response. */
+  produce(room: Room): void {
+    this.room = room;
+  }
+
+  onWait(): void {
+    this.blocked = true;
+  }
+
+  onWaited(): void {
+    this.blocked = false;
+    if (!this.closed) this.#onUnblocked(this);
   }
 
   /** The next free id. Ids chosen here are never reused. */

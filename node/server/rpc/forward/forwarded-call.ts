@@ -14,14 +14,12 @@ import {
   streamPosition,
 } from "../../../../src/api/gen/peer.ts";
 import { paceOf, type Producer } from "../../../../src/base/producer.ts";
-import { readParts } from "../../../../src/grpc/send/long-message.ts";
 import { lostReply } from "../../../../src/grpc/send/lost-reply.ts";
 import {
   type Framing,
   type LongMessage,
   type LongReply,
   type Message,
-  type PartedMessage,
   type ReplySource,
   Status,
   type StreamCall,
@@ -96,55 +94,10 @@ export class ForwardedCall implements UnaryCall, StreamCall, Framing {
     return this.#carrier.unreadBytes;
   }
 
-  get queuedBytes(): number {
-    return this.#carrier.queuedBytes;
-  }
-
-  get connectionQueuedBytes(): number {
-    return this.#carrier.connectionQueuedBytes;
-  }
-
-  get hasBackpressure(): boolean {
-    return this.#carrier.hasBackpressure;
-  }
-
-  get roomBytes(): number {
-    return this.hasBackpressure ? 0 : Infinity;
-  }
-
-  get awaitsClient(): boolean {
-    return this.#carrier.awaitsClient;
-  }
-
-  get readProgress(): number {
-    return this.#carrier.readProgress ?? 0;
-  }
-
-  onRoom(_bytes: number, callback: () => void): void {
-    this.#carrier.onConnectionDrained(callback);
-  }
-
   header(name: string): string | undefined {
     const { userAgent, requiresLeader } = this.head;
     if (name === "hasleader") return requiresLeader ? "true" : undefined;
     return name === "user-agent" ? userAgent : undefined;
-  }
-
-  onDrained(limitBytes: number, callback: () => void): void {
-    this.#carrier.onDrained(limitBytes, callback);
-  }
-
-  onConnectionDrained(callback: () => void): void {
-    this.#carrier.onConnectionDrained(callback);
-  }
-
-  /** Calls back at once, because messages and parts are copied. */
-  onSent(callback: () => void): void {
-    callback();
-  }
-
-  expectReply(bytes: number): void {
-    this.#carrier.expectReply(bytes);
   }
 
   /** Tells the peer as of which entry, and for which user, the stream is permitted. */
@@ -158,15 +111,10 @@ export class ForwardedCall implements UnaryCall, StreamCall, Framing {
 
   /** All encoders share one buffer, so the message is copied before the response is encoded. */
   send(message: Message): void {
-    this.#addToBatch(copyMessage(message));
-  }
-
-  sendParts(parts: readonly Uint8Array[]): void {
-    this.#addToBatch(Buffer.concat(parts));
-  }
-
-  async sendLong(message: PartedMessage): Promise<void> {
-    this.sendParts(await readParts(this, message));
+    const copy = copyMessage(message);
+    if (this.#batch.push(copy) === 1) queueMicrotask(() => this.#sendBatch());
+    this.#batchBytes += copy.length;
+    if (this.#batchBytes >= BATCH_BYTES_MAX) this.#sendBatch();
   }
 
   pull(producer: Producer): void {
@@ -187,11 +135,9 @@ export class ForwardedCall implements UnaryCall, StreamCall, Framing {
     if (!this.#maybeDecline(size)) this.finish({ messages: [copyMessage(message)] });
   }
 
-  replyWhole(parts: readonly Uint8Array[]): void {
-    this.reply({ parts });
-  }
-
-  replyParts(size: number, source: ReplySource): void {
+  /** Announces the size of the reply, and then sends its parts as fast as the peer receives them. */
+  replyInParts(source: LongReply): void {
+    const { size } = source;
     if (this.#maybeDecline(size)) return source.onDropped();
     this.isAnswered = true;
     this.#respond({ size });
@@ -199,11 +145,6 @@ export class ForwardedCall implements UnaryCall, StreamCall, Framing {
       source.onDropped();
       this.end(Status.internal, "internal server error");
     });
-  }
-
-  /** Announces the size of the reply, and then sends its parts as fast as the peer receives them. */
-  replyInParts(reply: LongReply): void {
-    this.replyParts(reply.size, reply);
   }
 
   end(status: Status, text: string): void {
@@ -228,12 +169,6 @@ export class ForwardedCall implements UnaryCall, StreamCall, Framing {
     const isTooLarge = replyBytesMax > 0 && size > replyBytesMax;
     if (isTooLarge) this.finish({ declinedBytes: size });
     return isTooLarge;
-  }
-
-  #addToBatch(message: Uint8Array): void {
-    if (this.#batch.push(message) === 1) queueMicrotask(() => this.#sendBatch());
-    this.#batchBytes += message.length;
-    if (this.#batchBytes >= BATCH_BYTES_MAX) this.#sendBatch();
   }
 
   #sendBatch(): void {

@@ -21,7 +21,7 @@ const SMALL_BYTES_MAX = 32 * 1024 - 128;
 /** A response up to this size is split into small messages. A larger one is cheaper for the client as one message. */
 const SPLIT_BYTES_MAX = 8 * SMALL_BYTES_MAX;
 /**
- * Responses of at least this size use a pooled buffer. They often have to wait for the client, and `StreamCall.send` would then
+ * Responses of at least this size use a pooled buffer. They often have to wait for the client, and a copy would then
  * allocate new memory.
  */
 const POOLED_BYTES_MIN = 128 * 1024;
@@ -147,6 +147,5 @@ function sendResponse(
   message.set(head);
   let at = head.length;
   for (const event of events) at = writeField(message, at, event);
-  call.sendParts([message.subarray(0, at)]);
-  call.onSent(() => giveBuffer(message));
+  call.send({ parts: [message.subarray(0, at)], onSent: () => giveBuffer(message) });
 }

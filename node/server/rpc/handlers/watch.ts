@@ -20,6 +20,7 @@ import type { StreamPosition } from "../../../../src/api/gen/peer.ts";
 import type { WatchCreateRequest, WatchResponse } from "../../../../src/api/gen/watch.ts";
 import type { Grants } from "../../../../src/auth/permission.ts";
 import { copyBytes, fromKey, toKey } from "../../../../src/base/bytes.ts";
+import type { Producer } from "../../../../src/base/producer.ts";
 import { isNeverReached } from "../../../../src/base/revision-limit.ts";
 import type { StreamCall } from "../../../../src/grpc/service.ts";
 import {
@@ -146,8 +147,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   #behindProxy: PossibleWatchers | null = null;
   /** Null unless the events of a large revision are being sent. */
   #outbox: WatchOutbox | null = null;
-  /** The store's callback for when the stream can take more. It is kept here, because the outbox waits on the same call. */
-  #resume: (() => void) | null = null;
+  /** The store's stream while it waits for the outbox to become empty; otherwise null. */
+  #behindOutbox: Producer | null = null;
 
   constructor(context: WatchContext, call: StreamCall) {
     this.#context = context;
@@ -163,12 +164,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     return { address: this.#call.remoteAddress, user };
   }
 
-  get queuedBytes(): number {
-    return this.#call.queuedBytes + (this.#outbox?.bytes ?? 0);
-  }
-
-  get connectionQueuedBytes(): number {
-    return this.#call.connectionQueuedBytes;
+  get unreadBytes(): number {
+    return this.#call.unreadBytes + (this.#outbox?.bytes ?? 0);
   }
 
   get isSendingPacked(): boolean {
@@ -179,29 +176,11 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     return this.#forwarded === null ? Infinity : REVISION_BYTES_MAX;
   }
 
-  get roomBytes(): number {
-    return this.#call.roomBytes;
+  pull(producer: Producer): void {
+    if (this.#outbox === null) return this.#call.pull(producer);
+    this.#behindOutbox = producer;
+    producer.onWait?.();
   }
-
-  get hasBackpressure(): boolean {
-    return this.#call.hasBackpressure;
-  }
-
-  onDrained(limitBytes: number, callback: () => void): void {
-    this.#resume = callback;
-    if (this.#outbox === null) this.#call.onDrained(limitBytes, this.#onResume);
-  }
-
-  onRoom(bytes: number, callback: () => void): void {
-    this.#resume = callback;
-    if (this.#outbox === null) this.#call.onRoom(bytes, this.#onResume);
-  }
-
-  readonly #onResume = (): void => {
-    const resume = this.#resume;
-    this.#resume = null;
-    resume?.();
-  };
 
   onMessage(message: Uint8Array): void {
     if (this.#waiting === null) this.#handle(message, /* hasCaughtUp */ false);
@@ -418,8 +397,9 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     const { packed: events } = delivery;
     if (events === undefined) return sendEvents(this.#replica, this.#call, delivery);
     this.#outbox ??= new WatchOutbox(this.#call, this.#context.memory, () => {
-      this.#outbox = null;
-      this.#onResume();
+      const waiting = this.#behindOutbox;
+      this.#outbox = this.#behindOutbox = null;
+      waiting?.onWaited?.();
     });
     const messages = (): PackedMessage[] =>
       packedMessagesOf(this.#replica, delivery, events.chunks);

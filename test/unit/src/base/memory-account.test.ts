@@ -21,10 +21,16 @@ function open(t) {
       account.add(-holder.heldBytes);
       holder.heldBytes = 0;
     };
-    const holder = { progress: 0, heldBytes: bytes, evict: () => free("was evicted"), ...more };
+    const holder = {
+      progress: 0,
+      readProgress: 0,
+      heldBytes: bytes,
+      evict: () => free("was evicted"),
+      ...more,
+    };
     if (more.canReadAgain) holder.setAside = () => free("was set aside");
     account.add(bytes);
-    account.addHolder(holder);
+    account.addHolder(holder, holder);
     return holder;
   };
   const wait = (host, bytes = 0, more = {}) => {

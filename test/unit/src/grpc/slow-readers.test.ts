@@ -16,6 +16,7 @@ import {
   unaryRequest,
   windowUpdate,
 } from "../../../support/raw-client.ts";
+import { writerOf } from "../../../support/fake-outlet.ts";
 
 const MEGABYTE = 1_048_576;
 const INITIAL_WINDOW_SIZE = 4;
@@ -116,12 +117,13 @@ describe("a service on a connection with back pressure", () => {
     for (const call of calls.slice(0, FILL)) call.reply(PART);
     const late = calls.slice(FILL);
     const answered: number[] = [];
-    assert.ok(late.every((call) => call.hasBackpressure));
+    assert.ok(late.every((call) => writerOf(call).isCongested));
     for (const [at, call] of late.entries()) {
-      call.onConnectionDrained(() => {
+      const produce = (): void => {
         answered.push(at);
         call.reply(PART);
-      });
+      };
+      call.pull({ pace: "connection", produce });
     }
     await new Promise((resolve) => setTimeout(resolve, 20));
     assert.deepEqual(answered, [], "nothing was taken yet");
@@ -129,7 +131,7 @@ describe("a service on a connection with back pressure", () => {
     await until("the first answer", 10_000, () => answered.length > 0);
     await new Promise((resolve) => setTimeout(resolve, 20));
     assert.ok(answered.length < late.length, "until it is crowded again");
-    assert.ok((late.at(-1)?.connectionQueuedBytes ?? 0) <= BACKPRESSURE_BYTES + 2 * MEGABYTE);
+    assert.ok((late.at(-1)?.backlog.bytes ?? 0) <= BACKPRESSURE_BYTES + 2 * MEGABYTE);
     readAll(raw);
     await until("all answers", 10_000, () => answered.length === late.length);
     assert.deepEqual(
@@ -144,7 +146,7 @@ describe("a service on a connection with back pressure", () => {
     const calls = await hold(raw, server, FILL + 1);
     for (const call of calls.slice(0, FILL)) call.reply(PART);
     const last = calls[FILL];
-    last?.onConnectionDrained(() => assert.fail("it has ended"));
+    last?.pull({ pace: "connection", produce: () => assert.fail("it has ended") });
     raw.write(frame(FrameType.rstStream, 0, FILL * 2 + 1, Buffer.from([0, 0, 0, 8])));
     await until("the reset", 10_000, () => last?.ended === true);
     readAll(raw);
@@ -197,8 +199,8 @@ describe("a service on a connection with back pressure", () => {
     raw.write(unaryRequest(3, "/t.T/Hold", Buffer.alloc(1)));
     await until("the call", 10_000, () => server.held.length === 1);
     const [call] = server.held;
-    assert.equal(call?.hasBackpressure, false);
-    assert.equal(call?.connectionQueuedBytes, 0);
+    assert.equal(writerOf(call).isCongested, false);
+    assert.equal(call?.backlog.bytes, 0);
     call?.end(0, "");
   });
 });

@@ -18,6 +18,7 @@ import type { HttpStream, Method, StreamCall } from "../../../../src/grpc/servic
 import { headers } from "../../../process/excess/raw-requests.ts";
 import { until } from "../../../support/tools.ts";
 import { frame, RawClient, windowUpdate } from "../../../support/raw-client.ts";
+import { writerOf } from "../../../support/fake-outlet.ts";
 
 const BUDGET_BYTES = 600_000;
 const INITIAL_WINDOW_SIZE = 4;
@@ -73,7 +74,7 @@ describe("the budget for unsent responses", () => {
     await until("the calls", 10_000, () => calls.length === 2);
     const [unread, other] = calls as [StreamCall, StreamCall];
     unread.send(Buffer.alloc(0.45 * BUDGET_BYTES));
-    assert.deepEqual([unread.roomBytes, other.roomBytes], [0, Infinity]);
+    assert.deepEqual([writerOf(unread).bytes, writerOf(other).bytes], [0, Infinity]);
   });
 });
 
@@ -109,17 +110,20 @@ describe("a connection without room", () => {
   it("may send only what fits into a stream's window, until the client reads", async (t) => {
     const { raw, unread, other } = await start(t, 3_600_000);
     unread.send(Buffer.alloc(BUDGET_BYTES / 2));
-    assert.deepEqual([unread.roomBytes, other.roomBytes, other.hasBackpressure], [0, 1_000, true]);
-    const hasRoom = new Promise<void>((resolve) => other.onRoom(100_000, resolve));
+    assert.deepEqual(
+      [writerOf(unread).bytes, writerOf(other).bytes, writerOf(other).isCongested],
+      [0, 1_000, true],
+    );
+    const hasRoom = new Promise((produce) => other.pull({ neededBytes: 100_000, produce }));
     raw.write(windowUpdate(1, 2 ** 30));
     await hasRoom;
-    assert.equal(other.roomBytes, Infinity);
+    assert.equal(writerOf(other).bytes, Infinity);
   });
 
   it("counts expected replies until their calls end, without a remainder", async (t) => {
     const { unsent, unread, other } = await start(t, 3_600_000);
-    unread.expectReply(1_000.1);
-    other.expectReply(2_000.7);
+    writerOf(unread).reserve(1_000.1);
+    writerOf(other).reserve(2_000.7);
     assert.equal(unsent.bytes, 3_000);
     for (const call of [unread, other]) call.end(0, "");
     assert.deepEqual([unsent.bytes, unsent.clients.size], [0, 0]);
@@ -138,7 +142,7 @@ describe("a connection without room", () => {
   it("loses the unread streams for which a call waits, with UNAVAILABLE, and keeps the others", async (t) => {
     const { raw, unsent, unread, other } = await start(t, 100);
     unread.send(Buffer.alloc(BUDGET_BYTES / 2));
-    other.onRoom(100_000, () => {});
+    other.pull({ neededBytes: 100_000, produce() {} });
     const trailers = await raw.trailers(1);
     assert.equal(trailers.get("grpc-status"), "14");
     assert.match(decodeURIComponent(trailers.get("grpc-message") ?? ""), /has stopped reading/);
@@ -166,7 +170,7 @@ describe("a connection without room", () => {
     const { server, port, raw, unread, replies } = await start(t, 100);
     raw.write(windowUpdate(1, 2 ** 30));
     unread.send(Buffer.alloc(2_000));
-    await raw.until(() => raw.of(FrameType.data, 1).length > 0 && unread.queuedBytes === 0, "data");
+    await raw.until(() => raw.of(FrameType.data, 1).length > 0 && unread.unreadBytes === 0, "data");
     raw.socket.pause();
     const http1 = connect(port, "127.0.0.1").on("error", () => {});
     t.after(() => http1.destroy());
@@ -177,7 +181,7 @@ describe("a connection without room", () => {
     // This is more than the kernel's buffers take.
     const bytes = Buffer.alloc(32 * 1024 * 1024);
     reply.write(bytes);
-    unread.sendParts([bytes]);
+    unread.send({ parts: [bytes] });
     await until("the end of both", 30_000, () => server.counters.connections === 0);
     assert.equal(server.counters.slowReaders, 2);
   });

@@ -307,7 +307,7 @@ async function findWatchers(listing: Listing): Promise<WatchersResponse> {
       rangeEnd: rangeEndOf(watcher),
       client: listing.redactClient(client),
       lagRevisions: watch.lagOf(watcher),
-      queuedBytes: listing.mayKnow(client) ? stream.sink.queuedBytes : 0,
+      queuedBytes: listing.mayKnow(client) ? stream.sink.unreadBytes : 0,
     };
   });
   return { watchers, total: found.total };

@@ -18,6 +18,7 @@ import {
   type StreamReceiver,
 } from "../../../../../src/grpc/service.ts";
 import { type Caller, LocalCalls } from "../../../../../node/server/rpc/local-call.ts";
+import { longReply } from "../../../../support/fake-outlet.ts";
 
 const CALLER: Caller = {
   header: (name) => (name === "token" ? "secret" : undefined),
@@ -107,11 +108,13 @@ describe("LocalCalls.unary", () => {
     const parts = [bytes("one "), bytes("message")];
     const { local } = calls({
       "/a/b": unary((call) =>
-        call.replyParts(11, {
-          next: async () => parts.shift() ?? null,
-          onSent: () => {},
-          onDropped: assert.fail,
-        }),
+        call.write(
+          longReply(11, {
+            next: async () => parts.shift() ?? null,
+            onSent: () => {},
+            onDropped: assert.fail,
+          }),
+        ),
       ),
     });
     const reply = await local.unaryBytes(CALLER, "/a/b", new Uint8Array(0), NEVER);
@@ -222,16 +225,17 @@ describe("LocalCalls.openStream", () => {
     const stream = local.openStream(CALLER, "/a/b", new Heard());
     const call = service.call();
     let drained = 0;
+    const producer = { pace: { queuedBytesMax: 99, resumeBytes: 50 }, produce: () => drained++ };
     call.send(new Uint8Array(100));
-    assert.equal(call.queuedBytes, 100);
-    call.onDrained(100, () => drained++);
+    assert.equal(call.unreadBytes, 100);
+    call.pull(producer);
     stream.consumed(49);
     assert.equal(drained, 0);
     stream.consumed(1);
     assert.equal(drained, 1);
     stream.consumed(50);
-    assert.deepEqual([drained, call.queuedBytes], [1, 0]);
-    call.onDrained(100, () => drained++);
+    assert.deepEqual([drained, call.unreadBytes], [1, 0]);
+    call.pull(producer);
     assert.equal(drained, 2, "at once where nothing waits");
   });
 

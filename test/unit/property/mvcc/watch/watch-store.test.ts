@@ -407,7 +407,7 @@ async function perform(world: World, step: Action): Promise<void> {
     case "progress": {
       const [sink, own] = [world.sinks[step.stream], world.streams[step.stream]];
       assert.ok(sink !== undefined && own !== undefined);
-      if (step.kind === "block") sink.queuedBytes = 2_000;
+      if (step.kind === "block") sink.unreadBytes = 2_000;
       else if (step.kind === "drain") sink.drain();
       else world.store.requestProgress(own);
       break;

@@ -13,6 +13,7 @@ import {
   type Method,
   type UnaryCall,
 } from "../../../../../src/grpc/service.ts";
+import { longReply } from "../../../../support/fake-outlet.ts";
 
 export interface EchoServer {
   readonly server: GrpcServer;
@@ -58,7 +59,7 @@ function methods(events: string[], held: UnaryCall[]): Map<string, Method> {
         kind: "unary",
         handle: (call) => {
           held.push(call);
-          call.onConnectionDrained(() => void events.push("drained"));
+          call.pull({ pace: "connection", produce: () => void events.push("drained") });
         },
         onCancel: null,
       },
@@ -97,12 +98,14 @@ function methods(events: string[], held: UnaryCall[]): Map<string, Method> {
         handle: (call, message) => {
           const count = readUint32(message, 0);
           let left = count;
-          call.replyParts(count * PART.length, {
-            next: () => (left-- > 0 ? PART : null),
-            failure: { status: Status.internal, text: "no parts left" },
-            onSent: () => {},
-            onDropped: () => {},
-          });
+          call.write(
+            longReply(count * PART.length, {
+              next: () => (left-- > 0 ? PART : null),
+              failure: { status: Status.internal, text: "no parts left" },
+              onSent: () => {},
+              onDropped: () => {},
+            }),
+          );
         },
         onCancel: null,
       },

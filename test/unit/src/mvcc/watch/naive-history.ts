@@ -1,4 +1,7 @@
 /** A history that is a plain list, and a sink that records its responses. */
+import type { Waiter } from "../../../../../src/base/memory-account.ts";
+import type { Producer } from "../../../../../src/base/producer.ts";
+import { withWriter } from "../../../../support/fake-outlet.ts";
 import assert from "node:assert/strict";
 
 import type { ValueRead } from "../../../../../src/backend/backend.ts";
@@ -133,14 +136,31 @@ export function describeEvent(event: Uint8Array): string {
 export class RecordingSink implements WatchSink {
   readonly log: string[] = [];
   readonly responses: WatchResponseContent[] = [];
-  queuedBytes = 0;
+  unreadBytes = 0;
   connectionQueuedBytes = 0;
   hasBackpressure = false;
   copiesPacked = false;
   roomBytes: number = Infinity;
-  /** Size that each response adds to `queuedBytes`; 0 for a client that reads immediately. */
+  /** Size that each response adds to `unreadBytes`; 0 for a client that reads immediately. */
   bytesEach = 0;
   #waiting: (() => void)[] = [];
+  readonly #outlet = ((sink: RecordingSink) =>
+    withWriter({
+      get unreadBytes(): number {
+        return sink.unreadBytes;
+      },
+      get backlog(): object {
+        return { bytes: sink.connectionQueuedBytes, hasBackpressure: sink.hasBackpressure };
+      },
+      unsent: {
+        roomFor: () => sink.roomBytes,
+        account: { wait: (waiter: Waiter) => sink.#waiting.push(() => waiter.resume()) },
+      },
+    }))(this);
+
+  pull(producer: Producer): void {
+    this.#outlet.pull(producer);
+  }
 
   deliver(response: WatchResponseContent): void {
     const { kind, watchId, revision, compactRevision, events } = response;
@@ -148,20 +168,13 @@ export class RecordingSink implements WatchSink {
     const detail = kind === "events" ? text : kind === "compacted" ? compactRevision : revision;
     this.log.push(`${watchId} ${kind} ${detail}`);
     this.responses.push({ ...response, events: events.map((event) => Buffer.from(event)) });
-    this.queuedBytes += this.bytesEach;
-  }
-
-  onDrained(_below: number, callback: () => void): void {
-    this.#waiting.push(callback);
-  }
-
-  onRoom(_bytes: number, callback: () => void): void {
-    this.#waiting.push(callback);
+    this.unreadBytes += this.bytesEach;
   }
 
   /** Called when the client has read everything. */
   drain(): void {
-    this.queuedBytes = 0;
+    this.unreadBytes = 0;
+    this.#outlet.writer.onQueueShrunk();
     for (const callback of this.#waiting.splice(0)) callback();
   }
 

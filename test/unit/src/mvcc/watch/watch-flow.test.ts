@@ -57,7 +57,7 @@ describe("WatchStore, slow streams", () => {
       expected.push(`a=${at}@${at + 2}`);
     }
     await settled();
-    assert.ok(setup.sink.queuedBytes < 100 + 60, "one response over the bound at most");
+    assert.ok(setup.sink.unreadBytes < 100 + 60, "one response over the bound at most");
     assert.deepEqual(other.eventsOf(0), expected, "others are not held up");
     for (let at = 0; at < 10; at++) {
       setup.sink.drain();
@@ -195,7 +195,7 @@ describe("WatchStore, progress", () => {
     setup.store.requestProgress(setup.stream);
     assert.deepEqual(setup.sink.take(), []);
     setup.store.cancel(setup.stream, 1);
-    setup.sink.queuedBytes = 1_000;
+    setup.sink.unreadBytes = 1_000;
     setup.sink.take();
     setup.store.requestProgress(setup.stream);
     assert.deepEqual(setup.sink.take(), []);

@@ -28,9 +28,7 @@ function responsesOf(
   });
   const messages: Buffer[] = [];
   const call = {
-    send: (message) => messages.push(Buffer.from(message)),
-    sendParts: (parts) => messages.push(Buffer.concat(parts)),
-    onSent: () => {},
+    send: (message) => messages.push(Buffer.concat(message.parts ?? [message])),
   };
   sendEvents(context, call, { watchId: 7, revision: NOW, events, fragment: false, isLive });
   return messages.map((message) => {
