@@ -49,7 +49,7 @@ export interface ListenerOptions {
 /** `clientRouter` serves the calls of clients that a peer forwards to this member. */
 export function buildPeerServer(
   options: ListenerOptions,
-  { replica, upkeep, observers, contexts }: Member,
+  { replica, upkeep, services, observers, contexts }: Member,
   clientRouter: Router,
 ): GrpcServer {
   return new GrpcServer({
@@ -65,6 +65,8 @@ export function buildPeerServer(
       keepaliveIdleMinTimeMs: 0,
       keepaliveIntervalMs: PEER_PING_MS,
     },
+    held: services.memory.peerRequests,
+    unsent: services.memory.peerUnsent,
     observer: null,
     onError: errorHandler(options),
     // A client may have the wrong port. A peer with a newer release may call a method that this one lacks.

@@ -37,7 +37,9 @@ export type AccountName =
   | "responses"
   | "readAhead"
   | "unsent"
-  | "diskReads";
+  | "diskReads"
+  | "peerRequests"
+  | "peerUnsent";
 
 const MIB = 1024 * 1024;
 /** The size of each account of `replySlots`. */
@@ -113,6 +115,20 @@ export const ACCOUNTS: Readonly<Record<AccountName, Budget>> = {
     size: "`--response-budget-bytes`, and at least 32 MiB",
     whenFull:
       "Reads wait, and watchers fall behind. Small events still pass. Watchers also fall behind while their own stream has `--watch-stream-bytes`",
+  },
+  peerRequests: {
+    label: "peer-requests",
+    holds: "messages that are arriving at the peer port",
+    bytesOf: () => 256 * MIB,
+    size: "256 MiB",
+    whenFull: "This is a last limit, at which their calls fail",
+  },
+  peerUnsent: {
+    label: "peer-unsent",
+    holds: "the responses that are queued for peers, such as those to forwarded calls",
+    bytesOf: () => 256 * MIB,
+    size: "256 MiB",
+    whenFull: "Forwarded reads wait, and forwarded watchers fall behind",
   },
 };
 

@@ -43,6 +43,8 @@ export interface EngineOptions {
   readonly onTurnedAway?: OnTurnedAway;
   /** If it is absent, clients may send requests at any time, and all calls begin at once. */
   readonly requestLimits?: RequestLimits;
+  /** Counts unfinished requests if there are no `requestLimits`. By default, it has `Limits.heldBytesMax`. */
+  readonly held?: MemoryAccount;
   /** Limits the responses that clients have not read. Several servers may share it. If it is absent, the server has its own. */
   readonly unsent?: MemoryAccount;
   /**
@@ -116,7 +118,10 @@ export class Engine {
   constructor(options: EngineOptions) {
     this.options = options;
     this.limits = options.limits;
-    this.intake = new Intake(options.requestLimits, options.limits.heldBytesMax);
+    this.intake = new Intake(
+      options.requestLimits,
+      options.held ?? new MemoryAccount(options.limits.heldBytesMax),
+    );
     this.unsent = options.unsent ?? new MemoryAccount(options.limits.connectionQueueBytesMax / 2);
   }
 

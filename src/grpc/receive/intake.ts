@@ -32,11 +32,11 @@ export class Intake {
   readonly limits: RequestLimits;
   readonly #connections: Set<Sender> = new Set();
 
-  constructor(limits: RequestLimits | undefined, heldBytesMax: number) {
+  constructor(limits: RequestLimits | undefined, held: MemoryAccount) {
     this.isLimited = limits !== undefined;
     const unlimited = new MemoryAccount(Infinity);
     this.limits = limits ?? {
-      requests: new MemoryAccount(heldBytesMax),
+      requests: held,
       calls: unlimited,
       lockWaiters: unlimited,
       reject: (call) => call.refuse?.(),

@@ -13,6 +13,8 @@ const OF_CALLS = /(Call|Stream|Exchange|Request|Reply|Watcher|Trail)$|^Relay/;
 const OF_CONNECTIONS = /^closed socket$/;
 /** Members make calls of their own, and some fields keep the last object that they were used for. */
 const SPARE_OBJECTS = 4;
+/** The links between the members always have streams, whose headers count in `peer-requests`. */
+const LINK_HEADER_BYTES = 2_048;
 
 export type Census = ReadonlyMap<string, number>;
 
@@ -29,6 +31,7 @@ async function usedAccounts(member: Member): Promise<string[]> {
   return samples
     .map(({ labels, value }) => ({ budget: labels.get("budget") ?? "", value }))
     .filter(({ budget, value }) => value !== 0 && !/-cache$|^store-buffer$/.test(budget))
+    .filter(({ budget, value }) => budget !== "peer-requests" || value > LINK_HEADER_BYTES)
     .map(({ budget, value }) => `${value} bytes of ${budget}`);
 }
 
