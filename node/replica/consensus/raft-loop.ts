@@ -308,7 +308,7 @@ export class RaftLoop {
     this.#options.events.endOfCycle(this.#applied);
   };
 
-  /** Submits all waiting proposals in one step, and all waiting reads as one read request. */
+  /** Submits the proposals whose turn has come in one step, and all waiting reads as one read request. */
   #submit(now: number): void {
     if (this.#softState.leader === NO_MEMBER) return; // held until there is a leader
     const entries = this.proposals.takeUnsent(now, this.#turnsFor(), this.#raft.term);

@@ -46,7 +46,7 @@ export function buildRouter(
     const method = buildMethod(contexts, routing, watchdog, parts, rpc);
     const { always, alwaysOpen } = rpc.row;
     const isServedInAnyState = always !== undefined || alwaysOpen !== undefined;
-    router.set(rpc.spec.path, isServedInAnyState ? method : routing.guard(rpc, method));
+    router.set(rpc.spec.path, isServedInAnyState ? method : routing.route(rpc, method));
   }
   // Older tools call gRPC's reflection service by its v1alpha path.
   return router.set(REFLECTION_V1ALPHA.path, {

@@ -106,7 +106,7 @@ export interface Unchecked {
 export type Access<Request> = Permission<Request> | Unchecked;
 
 /** Who may call, and when. */
-export interface Admission<Request> {
+export interface CallRules<Request> {
   /** Lets a learner serve the call. By default, a learner rejects it. */
   readonly learner?: "served";
   /** Also served by a member that cannot catch up after a crash, from the state that it has. See `restart-gate.ts`. */
@@ -138,7 +138,7 @@ export interface Admission<Request> {
 }
 
 /** An RPC whose row states the permission that it needs. */
-interface Guarded<Request> extends Admission<Request> {
+interface Guarded<Request> extends CallRules<Request> {
   readonly access: Access<Request>;
 }
 
@@ -151,7 +151,7 @@ interface Handler<Context> {
  * An RPC that proposes a log entry. The command in that entry decides which permission the RPC needs, and whether a standby
  * rejects it.
  */
-interface Proposing<Request> extends Admission<Request> {
+interface Proposing<Request> extends CallRules<Request> {
   /** The name of a command that takes this request. If `Request` is `unknown`, as in `AnyRow`, any name is allowed. */
   readonly proposes: unknown extends Request ? CommandName : CommandOf<Request>;
 }
@@ -188,7 +188,7 @@ type UnaryRow<Context, Request, Response> =
 /** The forms that the row of a streaming RPC can have. */
 type StreamRow<Context, Request> =
   // The permission is checked before any message, and again when users or roles change. So it cannot depend on a request.
-  | (Pick<Admission<Request>, "learner" | "diagnostic" | "since"> & {
+  | (Pick<CallRules<Request>, "learner" | "diagnostic" | "since"> & {
       readonly access: Unchecked | { readonly needs: string; readonly check: "user" | "root" };
       readonly open: (context: Context, call: StreamCall, parts: ListenerParts) => StreamReceiver;
     })

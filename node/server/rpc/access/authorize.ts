@@ -33,7 +33,7 @@ import {
 } from "./principal.ts";
 import type { RecheckedStream } from "../../auth/open-streams.ts";
 import type { CallContext } from "../context.ts";
-import type { Access, Admission, Unary } from "../row.ts";
+import type { Access, CallRules, Unary } from "../row.ts";
 
 /** `principal` is null for a call without a user. `invalid` means that the request would be rejected for every user. */
 type AccessResult =
@@ -55,18 +55,18 @@ export class Guard<Context extends CallContext, Request> {
   readonly #check: Access<Request>["check"];
   readonly #decode: (message: Uint8Array) => Request;
   /** May have `validate`, which finds invalid requests, and `needsNoUser`, which finds those that need no user. */
-  readonly #requestRules: Admission<Request>;
+  readonly #requestRules: CallRules<Request>;
 
   constructor(
     context: Context,
     { check }: Access<Request>,
     decode: (message: Uint8Array) => Request,
-    admission: Admission<Request>,
+    rules: CallRules<Request>,
   ) {
     this.#context = context;
     this.#check = check;
     this.#decode = decode;
-    this.#requestRules = admission;
+    this.#requestRules = rules;
   }
 
   /** Runs the handler if the caller has the permission. Ends the call with any error that is thrown. */

@@ -74,8 +74,8 @@ export class Routing {
   }
 
   /** Returns the method with routing in front of it. */
-  guard(rpc: Rpc, method: Method): Method {
-    return method.kind === "unary" ? this.#guardUnary(rpc, method) : this.#guardStream(rpc, method);
+  route(rpc: Rpc, method: Method): Method {
+    return method.kind === "unary" ? this.#routeUnary(rpc, method) : this.#routeStream(rpc, method);
   }
 
   /** Ends all streams at once, also those of peers. Called when the member may no longer serve its data. */
@@ -120,7 +120,7 @@ export class Routing {
     this.#departures.onClose(stream);
   };
 
-  #guardUnary(rpc: Rpc, method: UnaryMethod): Method {
+  #routeUnary(rpc: Rpc, method: UnaryMethod): Method {
     const context = this.#context;
     const dispatch = (facts: ArrivedCall<UnaryCall>, request: Uint8Array): void => {
       const route = this.#routeOrReject(facts, request);
@@ -144,7 +144,7 @@ export class Routing {
     };
   }
 
-  #guardStream(rpc: Rpc, method: StreamMethod): Method {
+  #routeStream(rpc: Rpc, method: StreamMethod): Method {
     const context = this.#context;
     const dispatch = (facts: ArrivedCall<StreamCall>): StreamReceiver => {
       const route = this.#routeOrReject(facts, null);

@@ -1,5 +1,5 @@
 /**
- * Decides whether a client's write may enter the log, and encodes its entry. Every limit that rejects a write is here:
+ * Decides whether a client's write may enter the log, and encodes its entry. These limits reject a valid request:
  * - The size of the request, and of the values that it rewrites.
  * - The space: the quota, the disk, and the limit of a prefix.
  * - A cluster that follows another one takes no writes.
