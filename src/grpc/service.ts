@@ -83,7 +83,7 @@ export interface ServerCall {
    * or absent, the messages are not counted.
    */
   messages?: MessageCounts | null;
-  /** Has the producer make one response as soon as there is room for it. That may be at once, and is if the call has ended. */
+  /** Has the producer make one response as soon as there is room for it. A call that has ended never waits. */
   pull(producer: Producer): void;
   /** Ends the call with a status, after the queued messages. `text` is sent as grpc-message. */
   end(status: Status, text: string): void;

@@ -50,8 +50,8 @@ export class ResponseWriter implements Room, Holder {
   #reservedBytes = 0;
   #producerWait: QueueWait | null = null;
   #partWait: QueueWait | null = null;
-  /** The callback that waits in the connection's backlog; null if none does. */
-  #connectionWait: (() => void) | null = null;
+  /** The callbacks that wait in the connection's backlog, where a producer and a long message may both be. */
+  #connectionWaits: Set<() => void> | null = null;
   #stake: Stake | null = null;
   #partsRead = 0;
 
@@ -76,7 +76,7 @@ export class ResponseWriter implements Room, Holder {
   }
 
   get awaitsConnection(): boolean {
-    return this.#connectionWait !== null;
+    return (this.#connectionWaits?.size ?? 0) > 0;
   }
 
   get progress(): number | null {
@@ -146,7 +146,7 @@ export class ResponseWriter implements Room, Holder {
   close(): void {
     if (this.#reservedBytes > 0) this.reserve(-this.#reservedBytes);
     this.#producerWait = this.#partWait = null;
-    this.#leaveBacklog();
+    this.#connectionWaits?.forEach((wait) => this.#outlet.backlog?.forget(wait));
     this.#hold(null);
   }
 
@@ -185,17 +185,13 @@ export class ResponseWriter implements Room, Holder {
   }
 
   #awaitConnection(resume: () => void): void {
-    this.#leaveBacklog();
-    this.#connectionWait = () => {
-      this.#connectionWait = null;
+    const waits = (this.#connectionWaits ??= new Set());
+    const wait = (): void => {
+      waits.delete(wait);
       resume();
     };
-    this.#outlet.backlog?.onDrained(this.#connectionWait);
-  }
-
-  #leaveBacklog(): void {
-    if (this.#connectionWait !== null) this.#outlet.backlog?.forget(this.#connectionWait);
-    this.#connectionWait = null;
+    waits.add(wait);
+    this.#outlet.backlog?.onDrained(wait);
   }
 
   /** Calls back in the client's turn, once `this.bytes` has reached `bytes`. */
