@@ -139,7 +139,7 @@ export function buildListeners(parts: ClientListenerParts): ClientListeners {
     : null;
   // The metrics are loaded at the first scrape, to keep the start short.
   const loadMetrics = async (): Promise<Registry> => {
-    const { buildMetrics } = await import("./metrics/build.ts");
+    const { buildMetrics } = await import("./member/attach-metrics.ts");
     return buildMetrics(member, { calls, clients, tls, slow });
   };
   let registry: Promise<Registry> | null = null;

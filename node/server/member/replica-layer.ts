@@ -58,7 +58,7 @@ export class ReplicaLayer {
   readonly #storeUpkeep: StoreUpkeep;
   readonly #onFatal: (error: unknown) => void;
 
-  /** `states` is the only thing that this layer asks of the services, and only after the start. */
+  /** `states` is the only thing that this layer asks of the services, and only once they are built. */
   constructor(options: Options, opened: Opened, states: () => States) {
     const { dial, connect, onFatal } = options;
     const replica = new Replica(options, opened, this.#hooks());
@@ -106,10 +106,6 @@ export class ReplicaLayer {
       },
       { stop: () => this.snapshots.close() },
       {
-        onHeartbeat: ({ nowMs }) => this.#retention.tick(nowMs),
-        close: () => this.#retention.settle(),
-      },
-      {
         start: () => diskIdentity.start(),
         onHeartbeat: ({ nowMs }) => diskIdentity.tick(nowMs),
         close: () => diskIdentity.stop(),
@@ -139,6 +135,10 @@ export class ReplicaLayer {
         start: () => diskWatch.start(),
         onHeartbeat: ({ nowMs }) => diskWatch.tick(nowMs),
         stop: () => diskWatch.stop(),
+      },
+      {
+        onHeartbeat: ({ nowMs }) => this.#retention.tick(nowMs),
+        close: () => this.#retention.settle(),
       },
       {
         onSecond: () => {

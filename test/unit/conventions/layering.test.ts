@@ -165,8 +165,8 @@ const MEMBER: Program = {
     "server/http/",
     "server/boot/",
     "server/restore/",
-    "server/member/",
     "server/metrics/",
+    "server/member/",
     "server/",
     "console/",
     "cli/base/",
@@ -186,7 +186,12 @@ const MEMBER: Program = {
     esbuild: ["console/bundle-page.ts"],
     "modern-tar": [],
     protobufjs: [],
-    "prom-client": ["server/metrics/", "server/http/", "server/listeners.ts"],
+    "prom-client": [
+      "server/metrics/",
+      "server/http/",
+      "server/member/attach-metrics.ts",
+      "server/listeners.ts",
+    ],
     ws: ["server/http/gateway/"],
     yaml: ["base/config/"],
     "d3-hierarchy": ["console/page/"],
@@ -344,12 +349,7 @@ describe("layering", () => {
   it("only the code that connects the parts knows the member and its layers", () => {
     assert.deepEqual(
       importersOf("node/server/member/").filter((path) => !path.startsWith("node/server/member/")),
-      [
-        "node/server/listeners.ts",
-        "node/server/metrics/build.ts",
-        "node/server/serve.ts",
-        "node/server/serving.ts",
-      ],
+      ["node/server/listeners.ts", "node/server/serve.ts", "node/server/serving.ts"],
     );
   });
 

@@ -142,7 +142,7 @@ export class MovingStream implements StreamReceiver {
   #wantedPeer(): MemberId | null {
     const { states } = this.#context;
     const { machine } = this.#context.replica;
-    if (!isForwarded(this.#member, this.#facts) || this.#member.isStandInLost) return null;
+    if (!isForwarded(this.#member, this.#facts) || this.#member.isForwardingPeerLost) return null;
     return machine.store.revision < this.#staysUntilRevision ? null : states.forwardingPeer;
   }
 

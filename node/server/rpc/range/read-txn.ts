@@ -87,7 +87,7 @@ class ReadTxnCall extends ReadCall<TxnRequest> implements Producer {
         step = comparisons.next(await machine.store.records(step.value));
       }
       room.reserve(-expectedBytes);
-      // `context.machine` changes if a snapshot from the leader is installed while the disk is read.
+      // `replica.machine` changes if a snapshot from the leader is installed while the disk is read.
       if (step.done === true && context.replica.machine === machine)
         return this.#reply(executor, step.value, pin);
     } catch (error) {

@@ -82,7 +82,7 @@ export class CurrentMember implements MemberFacts {
     return this.#context.states.keepsUp;
   }
 
-  get isStandInLost(): boolean {
+  get isForwardingPeerLost(): boolean {
     const { paths, states } = this.#context;
     return states.forwardingPeer !== null && paths.isDoubted(states.forwardingPeer);
   }

@@ -22,7 +22,7 @@ export interface MemberFacts {
   /** Whether the member applies entries within an election timeout. */
   readonly keepsUp: boolean;
   /** Whether the forwarding peer has just lost a call. The member chooses another one at the next heartbeat. */
-  readonly isStandInLost: boolean;
+  readonly isForwardingPeerLost: boolean;
   /** Whether the member has passed on a response that is newer than its own data. */
   readonly isBelowFloor: boolean;
 }
@@ -120,7 +120,7 @@ function routeElsewhere(member: MemberFacts, call: CallFacts): Route | null {
   const isAnsweredAlone = call.form === "unary" && !call.needsQuorum && !isRejected;
   if (call.client === "connectedElsewhere" && !isAnsweredAlone) return "redirect";
   if (isRejected) return rejectionOf(member, call);
-  if (isForwarded(member, call)) return member.isStandInLost ? "hold" : "forward";
+  if (isForwarded(member, call)) return member.isForwardingPeerLost ? "hold" : "forward";
   if (calls === "forward" && isKept(member, call)) return null;
   // If the member lacks CPU time, a unary call has already waited by the time that it gets here.
   const isSoonerElsewhere =

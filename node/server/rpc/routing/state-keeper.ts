@@ -210,7 +210,7 @@ export class StateKeeper implements States {
     // A member is behind only if some peer is ready. The leader never is behind, however long its first commit takes.
     this.#isBehind =
       nowMs >= this.#catchUpDeadlineMs && ready.length > 0 && !this.#replica.isLeader();
-    // A ready peer cannot stand in if it is disconnected.
+    // A ready peer cannot take calls if it is disconnected.
     const candidates = ready.filter((peer) => health.takesCalls(peer));
     for (const peer of candidates) paths.maybeCheck(peer);
     this.#forwardingPeer = this.#nearest(candidates.filter((peer) => !paths.isDoubted(peer)));

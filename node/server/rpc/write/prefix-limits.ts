@@ -3,9 +3,9 @@
  * nor enlarge one by more than `GROWTH_BYTES_MAX`. The member that receives a write checks the limit before it proposes the
  * write. So members need not have the same limits, and writes in flight can exceed a limit.
  *
- * kv.ts first calls the quick check `mayReject`. If that is true, it lets `rejects` decide.
+ * admit.ts first calls the quick check `mayReject`. If that is true, it lets `rejects` decide.
  */
-import type { PutRequest, RequestOp, TxnRequest } from "../../../../src/api/gen/kv.ts";
+import type { PutRequest, RequestOp, TxnRequest } from "../../../../src/api/gen/admit.ts";
 import { type Key, fromKey, toKey } from "../../../../src/base/bytes.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
 import { runWithPauses } from "../../../../src/base/generators.ts";

@@ -1,5 +1,5 @@
 /** Builds docs/reference/metrics.md, the list of every metric of a member, for `npm run generate`. */
-import { buildMetrics } from "../../../server/metrics/build.ts";
+import { buildMetrics } from "../../../server/member/attach-metrics.ts";
 import type { Family } from "../../../../src/process/metrics.ts";
 import { code, GENERATED, page, prose, table } from "./markdown.ts";
 
