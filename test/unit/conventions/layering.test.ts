@@ -349,7 +349,12 @@ describe("layering", () => {
   it("only the code that connects the parts knows the member and its layers", () => {
     assert.deepEqual(
       importersOf("node/server/member/").filter((path) => !path.startsWith("node/server/member/")),
-      ["node/server/listeners.ts", "node/server/serve.ts", "node/server/serving.ts"],
+      [
+        "node/server/listeners.ts",
+        "node/server/serve.ts",
+        "node/server/serving.ts",
+        "node/tooling/generate/reference/metrics.ts",
+      ],
     );
   });
 

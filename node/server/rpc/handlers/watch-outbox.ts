@@ -8,7 +8,7 @@ import type { MessagePart, StreamCall } from "../../../../src/grpc/service.ts";
 import type { PackedEvents } from "../../../../src/mvcc/watch/packed-events.ts";
 import { API_ERRORS } from "../../../../src/api/api-errors.ts";
 import type { Accounts } from "../../../base/config/memory.ts";
-import { fail } from "../../../replica/consensus/fail.ts";
+import { fail, failWith } from "../../../replica/consensus/fail.ts";
 import { systemScheduler } from "../../../base/runtime/scheduler.ts";
 import { WaitingMessages } from "../waiting-messages.ts";
 import type { PackedMessage } from "./watch-responses.ts";
@@ -47,7 +47,8 @@ export class WatchOutbox implements Stake {
   add(response: Response): void {
     response.events.retain();
     this.bytes += response.events.bytes;
-    if (this.#responses.add(response).size === 1) void this.#sendAll();
+    if (this.#responses.add(response).size === 1)
+      this.#sendAll().catch((error: unknown) => failWith(this.#call, error));
   }
 
   close(): void {
