@@ -75,7 +75,11 @@ it("a member whose disk stalls has a peer answer its clients, except for calls a
       assert.notEqual(header.memberId, sickId);
       const { kvs } = await client.call("KV/Range", { key: bytes("k"), serializable: true });
       assert.equal(kvs[0].version, "1");
-      const all = await readAll(client);
+      // The member keeps a large read until it has been late for an election timeout. Only the next attempt is forwarded then.
+      const all = await readAll(client).catch((error) => {
+        assert.match(error.message, /not applying new entries in time/);
+        return readAll(client);
+      });
       for (const [key, value] of large) assert.ok(all.get(key) === value, key);
       await assert.rejects(client.call("KV/Put", { key: bytes("k"), lease: 9 }), /lease not found/);
 
