@@ -36,13 +36,13 @@ async function serving(
   const warnings: string[] = [];
   const logger = { ...silentLogger, warn: (_: object, text: string) => void warnings.push(text) };
   const identity = { memberId: 1n };
-  const host = { identity, machine, logger, leader: () => 1n, stats: new MemberStats() };
+  const replica = { identity, machine, logger, leader: () => 1n, stats: new MemberStats() };
   const streams = new SnapshotStreams(stallMs);
   const server = new GrpcServer({
     router: new Map([
       [
         Maintenance.snapshot.path,
-        { kind: "serverStream" as const, open: (call) => streams.open(host, call) },
+        { kind: "serverStream" as const, open: (call) => streams.open({ replica }, call) },
       ],
     ]),
     http: null,
