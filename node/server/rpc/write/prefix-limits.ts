@@ -5,7 +5,7 @@
  *
  * admit.ts first calls the quick check `mayReject`. If that is true, it lets `rejects` decide.
  */
-import type { PutRequest, RequestOp, TxnRequest } from "../../../../src/api/gen/admit.ts";
+import type { PutRequest, RequestOp, TxnRequest } from "../../../../src/api/gen/kv.ts";
 import { type Key, fromKey, toKey } from "../../../../src/base/bytes.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
 import { runWithPauses } from "../../../../src/base/generators.ts";
