@@ -5,6 +5,7 @@
 import { existsSync } from "node:fs";
 import { BUMP_REVISION } from "../api/bump-revision.ts";
 import { DISMISSAL_PATTERN } from "../api/dismissal.ts";
+import { CREDENTIAL_FLAGS } from "../process/credential-flags.ts";
 import * as flag from "../process/flag.ts";
 
 const FILE = { placeholder: "FILE" };
@@ -140,6 +141,13 @@ export const SOURCE = {
     "PreferFollower",
     "member to read from: PreferFollower, Leader or Any",
   ),
+};
+
+/** The archiver also takes the flags with which `quorate ctl` connects, instead of --tls-dir and --root-passwords. */
+export const ARCHIVED = {
+  ...SOURCE,
+  ...CREDENTIAL_FLAGS,
+  user: { ...CREDENTIAL_FLAGS.user, help: "user with the role root, written as name[:password]" },
 };
 
 export const CLUSTER_ID = {
@@ -340,7 +348,7 @@ export const EVERY_FLAG = {
   ...STORE,
   ...PLACE,
   ...ONE_TIME,
-  ...SOURCE,
+  ...ARCHIVED,
   ...TARGET,
   ...ARCHIVER,
   ...WORK,

@@ -92,8 +92,7 @@ describe("an archiver", { concurrency: 3 }, () => {
       await setFreeze(client, AlarmAction.activate, 1);
       const options = {
         endpoints: [cluster.member(0).clientUrl],
-        tlsDir: null,
-        serverNames: [],
+        credentials: {},
         passwordsFile: null,
         policy: "Any",
         signal: AbortSignal.timeout(WITHIN_MS),

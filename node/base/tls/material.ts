@@ -14,7 +14,7 @@ import { openSslReason } from "../../../src/x509/chain.ts";
 import { decodePem } from "../../../src/x509/pem.ts";
 import { readRevocationList, type RevocationList } from "../../../src/x509/revocation.ts";
 import type { NamedFile, NamedPair, TlsSettings } from "../config/tls.ts";
-import { machineAuthorities } from "./machine-authorities.ts";
+import { machineAuthorities } from "../../../src/client/machine-authorities.ts";
 
 /** A certificate in use, for the log and the metric about expiry. */
 export interface LoadedCertificate {

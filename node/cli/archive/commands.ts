@@ -12,12 +12,12 @@ import type { FlagValues } from "../../../src/process/flag.ts";
 import { openLog } from "../../../src/process/logger.ts";
 import { systemTime } from "../../../src/process/time.ts";
 import {
+  ARCHIVED,
   CLUSTER_ID,
   EXTRACT,
   ONE_TIME,
   PLACE,
   SNAPSHOT,
-  SOURCE,
   STORE,
   TARGET,
   WORK,
@@ -40,7 +40,6 @@ import {
   archiveIn,
   openStore,
   required,
-  sourceOf,
   targetFlags,
   fetchOptionsOf,
 } from "../../../src/backup/transfer/options.ts";
@@ -61,6 +60,7 @@ import { keptIn, keptSnapshotOf } from "../../../src/backup/archiver/kept.ts";
 import { readContents, readSuccession } from "../../../src/backup/archiver/lineage.ts";
 import { listSources } from "../../../src/backup/archiver/list.ts";
 import { checkOldestSnapshots } from "../../../src/backup/archiver/oldest-snapshots.ts";
+import { archivedCluster, withVariables } from "./connection.ts";
 import { outcomeText } from "./outcome-text.ts";
 import { proveArchive } from "../../../src/backup/archiver/prove.ts";
 import { serve, SERVE_FLAGS } from "./serve.ts";
@@ -76,13 +76,15 @@ type Outcome = TransferResult | ArchiveStatus | null;
 /** The flags of all commands that end by themselves. */
 const COMMON = { ...PLACE, ...ONE_TIME, ...STORE };
 
-const runArchiver = command(
-  {
-    words: "run",
-    help: "archives the log of a cluster until you stop the command",
-    flags: SERVE_FLAGS,
-  },
-  (options, { signal }) => serve(options, signal).then(() => null),
+const runArchiver = withVariables(
+  command(
+    {
+      words: "run",
+      help: "archives the log of a cluster until you stop the command",
+      flags: SERVE_FLAGS,
+    },
+    (options, { signal }) => serve(options, signal).then(() => null),
+  ),
 );
 
 const list = command(
@@ -228,12 +230,16 @@ const prove = command(
   {
     words: "prove",
     help: "restores the archive to a temporary folder, and compares the result with the running cluster",
-    flags: { ...SOURCE, ...WORK, ...COMMON },
+    flags: { ...ARCHIVED, ...WORK, ...COMMON },
   },
   async (options, io) => {
     using store = await openStore(options);
     const archive = archiveIn(store, options);
-    const source = { ...sourceOf(options), signal: io.signal, onDifference: io.onDifference };
+    const source = {
+      ...archivedCluster(options),
+      signal: io.signal,
+      onDifference: io.onDifference,
+    };
     const [quorate, folder] = [quorateOf(options, io), options.dir ?? tmpdir()];
     return await timed(io, () =>
       proveArchive({ archive, source, quorate, folder, time: systemTime, log: io.log }),
@@ -248,7 +254,7 @@ export const SUBCOMMANDS: readonly Runnable<Outcome>[] = [
   verify,
   fetch,
   extract,
-  prove,
+  withVariables(prove),
 ];
 
 const ARCHIVE: BackupProgram<Outcome> = {

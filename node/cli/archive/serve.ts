@@ -10,15 +10,16 @@ import { openLog } from "../../../src/process/logger.ts";
 import { prefixed } from "../../../src/process/metrics.ts";
 import { type Probes, serveProbes } from "../../../src/process/probes.ts";
 import { type Time, systemTime } from "../../../src/process/time.ts";
-import { ARCHIVER, PLACE, SOURCE, STORE } from "../../../src/backup/flags.ts";
+import { ARCHIVED, ARCHIVER, PLACE, STORE } from "../../../src/backup/flags.ts";
 import { readLineage } from "../../../src/backup/succession-notes.ts";
-import { archiveIn, openStore, required, sourceOf } from "../../../src/backup/transfer/options.ts";
+import { archiveIn, openStore, required } from "../../../src/backup/transfer/options.ts";
 import { ArchiveAgent } from "../../../src/backup/archiver/agent.ts";
 import { Bases } from "../../../src/backup/archiver/bases.ts";
 import { ArchiveState } from "../../../src/backup/archiver/state.ts";
 import { Upkeep } from "../../../src/backup/archiver/upkeep.ts";
+import { archivedCluster } from "./connection.ts";
 
-export const SERVE_FLAGS = { ...PLACE, ...SOURCE, ...ARCHIVER, ...STORE };
+export const SERVE_FLAGS = { ...PLACE, ...ARCHIVED, ...ARCHIVER, ...STORE };
 type ServeOptions = FlagValues<typeof SERVE_FLAGS>;
 
 /** The time limit for a shutdown, below the thirty seconds that Kubernetes gives a pod. */
@@ -53,7 +54,7 @@ export async function openAgent(
   // `progress` tracks the requests to the object store, so that the liveness probe fails if one is stuck.
   const archive = archiveIn(state.progress.watch(await openStore(options)), options);
   const cluster = required(options, "cluster");
-  const source = sourceOf(options);
+  const source = archivedCluster(options);
   const bases = new Bases({
     archive,
     cluster,

@@ -10,7 +10,7 @@ import {
 } from "../../../src/process/command.ts";
 import type { FlagTable } from "../../../src/process/flag.ts";
 import { type CommandIo, ENDED_BY_SIGNAL, printHelp } from "../base/command-io.ts";
-import { variablesOf } from "../base/variables.ts";
+import { variablesOf } from "../../../src/process/variables.ts";
 import { Context, type CtlCommand, unlessAborted } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { parseLine } from "./flags.ts";

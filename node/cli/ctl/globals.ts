@@ -1,7 +1,8 @@
 /** The flags that every command of `quorate ctl` takes: endpoints, credentials, output format. */
 import type { Client, ClientOptions, TlsOptions } from "../../../src/client/client.ts";
+import { CREDENTIAL_FLAGS, loginOf, tlsFilesOf } from "../../../src/process/credential-flags.ts";
 import * as flag from "../../../src/process/flag.ts";
-import { machineAuthorities } from "../../base/tls/machine-authorities.ts";
+import { machineAuthorities } from "../../../src/client/machine-authorities.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
 
 export const GLOBAL_FLAGS = {
@@ -14,26 +15,7 @@ export const GLOBAL_FLAGS = {
     short: "w",
   }),
   hex: flag.boolean(false, "print keys and values as hex encoded strings"),
-  user: flag.text(
-    "",
-    "user to log in as, written as name[:password]; the command prompts for the password if none is given",
-  ),
-  password: flag.text("", "the password of --user"),
-  "auth-jwt-token": flag.text(
-    "",
-    "JSON Web Token to authenticate with, instead of --user and --password",
-  ),
-  cacert: flag.text(null, "file with the certificate authorities of the members (PEM)"),
-  cert: flag.text(null, "file with the client certificate (PEM)"),
-  key: flag.text(null, "file with the key of --cert (PEM)"),
-  "insecure-skip-tls-verify": flag.boolean(
-    false,
-    "accept any certificate of a member; for tests only",
-  ),
-  "insecure-transport": flag.boolean(
-    true,
-    "allow connections without TLS; if false, also use TLS for endpoints without https://",
-  ),
+  ...CREDENTIAL_FLAGS,
   "command-timeout": flag.duration(
     "5s",
     "timeout of a command, except for commands that run until you stop them",
@@ -104,30 +86,21 @@ export async function openClient(
 
 /** Returns the client's TLS options, or undefined if neither the flags nor the endpoints ask for TLS. */
 export function tlsOf(flags: Globals, endpoints: readonly string[]): TlsOptions | undefined {
-  const [cert, key, ca] = (["cert", "key", "cacert"] as const).map((name) => {
-    const file = flags[name];
-    if (file === "") throw badArgs(`empty string is passed to --${name} option`);
-    return file === null ? undefined : { file };
-  });
-  const insecureSkipVerify = flags["insecure-skip-tls-verify"];
-  const isTlsRequired =
-    !flags["insecure-transport"] || endpoints.some((one) => /^https:/i.test(one));
-  if (!isTlsRequired && ca === undefined && cert === undefined && key === undefined)
-    return undefined;
+  const empty = (["cert", "key", "cacert"] as const).find((name) => flags[name] === "");
+  if (empty !== undefined) throw badArgs(`empty string is passed to --${empty} option`);
+  const files = tlsFilesOf(flags, endpoints);
+  if (files === undefined) return undefined;
   // With --insecure-discovery=false, certificates must name the domain of --discovery-srv. A forged SRV record could name any
   // host, so a certificate for that host would prove nothing.
   const domain = flags["insecure-discovery"] ? "" : flags["discovery-srv"];
   const serverNameOption = domain === "" ? {} : { serverName: domain };
-  return { ca: ca ?? machineAuthorities(), cert, key, insecureSkipVerify, ...serverNameOption };
+  return { ...files, ca: files.ca ?? machineAuthorities(), ...serverNameOption };
 }
 
 async function userOf(
-  { user, password }: Globals,
+  flags: Globals,
   askPassword: (user: string) => Promise<string>,
 ): Promise<{ readonly name: string; readonly password: string } | undefined> {
-  if (user === "") return undefined;
-  if (password !== "") return { name: user, password };
-  const colon = user.indexOf(":");
-  if (colon >= 0) return { name: user.slice(0, colon), password: user.slice(colon + 1) };
-  return { name: user, password: await askPassword(user) };
+  const login = loginOf(flags);
+  return login && { ...login, password: login.password ?? (await askPassword(login.name)) };
 }

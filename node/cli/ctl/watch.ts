@@ -9,7 +9,7 @@ import type { Event, KeyValue as WireKeyValue } from "../../../src/api/gen/mvcc.
 import { encodeWatchResponse, watchResponse } from "../../../src/api/gen/watch.ts";
 import type { Client, KeyRange, Watch, WatchBatch } from "../../../src/client/client.ts";
 import * as flag from "../../../src/process/flag.ts";
-import { variableOf } from "../base/variables.ts";
+import { variableOf } from "../../../src/process/variables.ts";
 import { type Context, command, headerFields } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { type Line, parseLine } from "./flags.ts";

@@ -14,7 +14,7 @@ import { type Dialect, PLAIN, readFlags, scanFlags } from "../../../src/process/
 import type { FlagTable, FlagValues } from "../../../src/process/flag.ts";
 import { programOf } from "../../base/runtime/program.ts";
 import { type CommandIo, printHelp } from "../base/command-io.ts";
-import { variablesOf } from "../base/variables.ts";
+import { variablesOf } from "../../../src/process/variables.ts";
 
 /**
  * Declares a command. Its name and its line in `quorate --help` are in ../commands.ts, which needs them without loading the

@@ -8,12 +8,12 @@ import { Client, ClientError, type ClientOptions } from "../../../src/client/cli
 import { namesTls, routeTo } from "../../../src/client/route.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { explainDisk } from "../../replica/storage/disk-error.ts";
-import { machineAuthorities } from "../../base/tls/machine-authorities.ts";
+import { machineAuthorities } from "../../../src/client/machine-authorities.ts";
 import { chooseMember } from "../base/choose-member.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { type SavedSnapshot, saveSnapshot } from "../base/save-snapshot.ts";
 import { sizeText } from "../base/size-text.ts";
-import { variableOf } from "../base/variables.ts";
+import { variableOf } from "../../../src/process/variables.ts";
 import { command } from "./command.ts";
 import { FORMAT_FLAGS, formatOf, printResult, Progress } from "./output.ts";
 

@@ -9,7 +9,7 @@ import { QuorateError } from "../../../src/base/errors.ts";
 import type { Logger } from "../../../src/base/ports.ts";
 import { Client, toText } from "../../../src/client/client.ts";
 import type { Discovery } from "../../base/config/discovery.ts";
-import { withMachineAuthorities } from "../../base/tls/machine-authorities.ts";
+import { withMachineAuthorities } from "../../../src/client/machine-authorities.ts";
 
 export interface Registered {
   /** Member id in hexadecimal. */

@@ -12,7 +12,7 @@ import { openWithPasswordFile } from "../../../src/client/passwords.ts";
 import type { FollowConfig } from "../../base/config/follow.ts";
 import { linearize } from "../../replica/consensus/propose.ts";
 import type { Replica } from "../../replica/consensus/replica.ts";
-import { withMachineAuthorities } from "../../base/tls/machine-authorities.ts";
+import { withMachineAuthorities } from "../../../src/client/machine-authorities.ts";
 import { compareHashes, type Comparison, differentRevisions } from "./compare-hashes.ts";
 import { clearAbandonedFreeze, findFreeze } from "./freeze.ts";
 import { Pipeline } from "./pipeline.ts";

@@ -6,7 +6,8 @@ import type { RestoreTarget } from "../../archive/restore-point.ts";
 import { parseTime } from "../../base/time-text.ts";
 import { decodeText } from "../../base/text.ts";
 import { decodePemFile, readUserBytes } from "../../base/user-file.ts";
-import type { FlagValues } from "../../process/flag.ts";
+import type { TlsOptions } from "../../client/client.ts";
+import { type FlagValues, splitList } from "../../process/flag.ts";
 import { ArchiveStore } from "../archiver/archive-store.ts";
 import type { FetchOptions } from "../archiver/fetch.ts";
 import { archiveFolder } from "../archiver/layout.ts";
@@ -57,13 +58,20 @@ function readFileOfFlag(options: StoreOptions, name: "gcs-key-file" | "s3-ca-fil
 export function sourceOf(options: FlagValues<typeof SOURCE>): Omit<SourceOptions, "signal"> {
   // Each login reads the file again. Reading it now reports a wrong file at the start.
   readRootPasswords(options["root-passwords"]);
+  const folder = options["tls-dir"];
+  const [ca, cert, key] = ["ca.crt", "tls.crt", "tls.key"].map((name) => ({
+    file: `${folder}/${name}`,
+  }));
   return {
-    endpoints: required(options, "endpoints").split(","),
-    tlsDir: options["tls-dir"],
-    serverNames: options["server-names"],
+    endpoints: splitList(required(options, "endpoints")),
+    credentials: folder === null ? {} : { tls: { ca, cert, key, ...serverNameOf(options) } },
     passwordsFile: options["root-passwords"],
     policy: options.source,
   };
+}
+
+export function serverNameOf(options: FlagValues<typeof SOURCE>): Pick<TlsOptions, "serverName"> {
+  return options["server-names"].length === 0 ? {} : { serverName: options["server-names"] };
 }
 
 export function archiveIn(store: ObjectStore, options: FlagValues<typeof PLACE>): ArchiveStore {

@@ -6,6 +6,7 @@ import { QuorateError } from "../../base/errors.ts";
 import {
   Client,
   ClientError,
+  type ClientOptions,
   type Member,
   type SnapshotPiece,
   type StatusResponse,
@@ -20,10 +21,7 @@ export type SourcePolicy = "PreferFollower" | "Leader" | "Any";
 
 export interface SourceOptions {
   readonly endpoints: readonly string[];
-  /** Folder with `tls.crt`, `tls.key` and `ca.crt`; null: the cluster does not use TLS. */
-  readonly tlsDir: string | null;
-  /** Each member's certificate must have one of these names. If empty, it must name the host of the member's endpoint. */
-  readonly serverNames: readonly string[];
+  readonly credentials: Pick<ClientOptions, "tls" | "user" | "token">;
   /** The file with candidates for root's password. If null, or if the file is missing, no password is needed. */
   readonly passwordsFile: string | null;
   readonly policy: SourcePolicy;
@@ -264,27 +262,16 @@ async function findNewest(
 
 export async function openClient({
   endpoints,
-  tlsDir,
-  serverNames,
+  credentials,
   passwordsFile,
 }: SourceOptions): Promise<Client> {
-  const file = (name: string): { file: string } => ({ file: `${tlsDir}/${name}` });
   const build = (password: string | null): Client =>
     new Client({
       endpoints,
       // HTTPS_PROXY is meant for the object store that holds the backups, not for the members.
       useHttpsProxy: false,
       timeoutMs: 20_000,
-      ...(tlsDir === null
-        ? {}
-        : {
-            tls: {
-              ca: file("ca.crt"),
-              cert: file("tls.crt"),
-              key: file("tls.key"),
-              ...(serverNames.length === 0 ? {} : { serverName: serverNames }),
-            },
-          }),
+      ...credentials,
       ...(password === null ? {} : { user: { name: "root", password } }),
     });
   try {

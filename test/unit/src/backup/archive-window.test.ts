@@ -88,7 +88,7 @@ describe("the window of an archive", () => {
     const bases = new Bases({
       archive: new ArchiveStore(store, name),
       cluster: name,
-      source: { endpoints: [], tlsDir: null, serverNames: [], passwordsFile: null, policy: "Any" },
+      source: { endpoints: [], credentials: {}, passwordsFile: null, policy: "Any" },
       everyMs: 10_000,
       windowMs: 25_000,
       lineage,

@@ -127,7 +127,7 @@ describe("with a proxy in the environment", () => {
     await promisify(peer.waitForReady.bind(peer))(Date.now() + 30_000);
     peer.close();
     credentials.close();
-    const source = { endpoints, tlsDir: null, serverNames: [], passwordsFile: null };
+    const source = { endpoints, credentials: {}, passwordsFile: null };
     await using backup = await openClient(source);
     await backup.kv.get("key");
     assert.deepEqual(tunnels, []);

@@ -1,5 +1,5 @@
 /** Provides the certificate authorities that verify a server if no flag names any. */
-import type { ClientOptions } from "../../../src/client/client.ts";
+import type { ClientOptions } from "./client.ts";
 
 /**
  * Returns the CAs of Node.js and of the operating system, as PEM. The latter are trusted as in Go, because companies install
