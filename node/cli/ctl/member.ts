@@ -4,6 +4,7 @@ import { Cluster } from "../../../src/api/gen/methods.ts";
 import type { ResponseHeader } from "../../../src/api/gen/header.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 import * as flag from "../../../src/process/flag.ts";
+import { awaitPromotion, promote } from "./await-promotion.ts";
 import { type Context, command, headerFields } from "./context.ts";
 import { badArgs } from "./exit.ts";
 import { FORMATS, MESSAGE_FORMATS } from "./globals.ts";
@@ -165,14 +166,24 @@ export const MEMBER_COMMANDS = [
     words: "member promote",
     usage: "MEMBER",
     help: "makes the learner with this ID or name a voting member",
+    flags: {
+      wait: flag.boolean(
+        false,
+        "wait until the learner has caught up, without a limit unless --command-timeout is set; succeed if the member already votes",
+      ),
+    },
     formats: MESSAGE_FORMATS,
     misuse: NO_ID,
     async run(ctl, [text]) {
-      const id = await memberIdOf(ctl, text, badIdText);
-      const answer = await (await ctl.client()).call(Cluster.memberPromote, { id }, "write");
+      const findId = (): Promise<bigint> => memberIdOf(ctl, text, badIdText);
+      const { id, answer, wasVoter } = await (ctl.flags.wait
+        ? awaitPromotion(ctl, text, findId)
+        : promote(ctl, await findId()));
+      const outcome = wasVoter ? "already votes" : "promoted";
       ctl.show({
         message: ["MemberPromoteResponse", answer],
-        simple: () => `Member ${wideHex(id)} promoted in cluster ${clusterIdText(answer.header)}\n`,
+        simple: () =>
+          `Member ${wideHex(id)} ${outcome} in cluster ${clusterIdText(answer.header)}\n`,
       });
     },
   }),
