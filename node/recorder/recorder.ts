@@ -16,6 +16,7 @@ import { CallEvents, type Listeners } from "./call-events.ts";
 import { type ClientOfWatcher, mostConnections, repeatedWatchers } from "./client-shares.ts";
 import type { RecorderContext } from "./context.ts";
 import { DelayEvents } from "./delay-events.ts";
+import { recordIfExpiring } from "./expiring-certificates.ts";
 import { LagTrend } from "./lag-trend.ts";
 import { LeaderEvents } from "./leader-events.ts";
 import { PeerEvents } from "./peer-events.ts";
@@ -89,6 +90,8 @@ export class Recorder {
   attach(serving: Serving): void {
     this.#serving = serving;
     this.#calls = new CallEvents(this.#context, serving);
+    serving.tls.client.onClientAccepted = (leaf, remoteAddress) =>
+      recordIfExpiring(this.#context.events, leaf, remoteAddress);
   }
 
   start(previousRun: LastEnd): void {

@@ -16,6 +16,8 @@ import type { Config } from "../base/config/config.ts";
 import { Authenticator } from "./auth/authenticator.ts";
 import { Member } from "./member/member.ts";
 import { descriptorsFor, readSoftLimit } from "../base/runtime/process-limits.ts";
+import { QUORATE_VERSION } from "../base/runtime/version.ts";
+import type { Replica } from "../replica/consensus/replica.ts";
 import { MemberStats } from "../base/stats/stats.ts";
 import { DataDir } from "../replica/storage/data-dir.ts";
 import { deleteCanceledRestores } from "../replica/storage/canceled-restores.ts";
@@ -120,6 +122,7 @@ async function openAndServe(
   const open = (bootStart: BootStart): Promise<Member> =>
     buildMember(options, { ...bootStart, dial, connect, status, authenticator }, boot);
   const member = await (boot === null ? open(bootStartFromFlags(config)) : boot.open(open));
+  logIdentity(member.replica);
   const stopMember = await startServing(options, { member, tls, status, probes });
   let stopped: Promise<void> | null = null;
   const stop = (mode: StopMode): Promise<void> => (stopped ??= stopMember(mode));
@@ -143,6 +146,16 @@ async function openAndServe(
       tls.close();
     },
   };
+}
+
+function logIdentity({ config, identity, logger, machine }: Replica): void {
+  const [member, cluster] = [identity.memberId, identity.clusterId].map((id) => id.toString(16));
+  const peers = machine.members
+    .list()
+    .filter(({ id }) => id !== identity.memberId)
+    .map(({ id, name, peerUrls }) => ({ id: id.toString(16), name, peerUrls }));
+  const fields = { version: QUORATE_VERSION, name: config.name, member, cluster, peers };
+  logger.info(fields, "starting the member");
 }
 
 function openBoot(

@@ -89,6 +89,21 @@ export interface EventCauses {
    * up to `count` items, such as calls of `method`, and up to `percent` of the waiting work.
    */
   readonly clientsWait: "mainThread" | "log" | "disk" | "memory" | "logins" | "handshakes";
+  /**
+   * `user` at `address` has changed the member `peer`. An update changes its peer URLs. With "removedWhileDown", this member had
+   * no link to `peer` at that moment.
+   */
+  readonly memberChanged:
+    | "added"
+    | "addedAsLearner"
+    | "promoted"
+    | "removed"
+    | "removedWhileDown"
+    | "updated";
+  /** `user` at `address` has compacted the history before `revision`. Automatic compactions are not recorded. */
+  readonly compacted: "";
+  /** An episode in which `user` at `address` connected with a certificate that had only `totalMs` left at `unixMs`. */
+  readonly expiringCertificate: "";
   /** An alarm of the member `peer`. */
   readonly alarmRaised: AlarmCause;
   readonly alarmCleared: AlarmCause;

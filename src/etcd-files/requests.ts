@@ -89,6 +89,7 @@ export function translate({ type, data }: EtcdEntry, replay: Replay): Uint8Array
   const user = header.text(HEADER.user);
   const command: Command = {
     requestId: 0n,
+    caller: null,
     user,
     authRevision: header.number(HEADER.authRevision),
     // A command with `own` is applied without a permission check.

@@ -206,6 +206,30 @@ const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
     },
     severity: info,
   },
+  memberChanged: {
+    text: (event) => {
+      const how = textByCause<"memberChanged">(event, {
+        added: "was added",
+        addedAsLearner: "was added as a learner",
+        promoted: "was promoted",
+        removed: "was removed",
+        removedWhileDown: "was removed",
+        updated: "was given other peer URLs",
+      });
+      return `The member ${event.peer} ${how}${byCaller(event)}`;
+    },
+    severity: info,
+  },
+  compacted: {
+    text: (event) =>
+      `The history${event.revision === 0 ? "" : ` before revision ${event.revision}`} was compacted${byCaller(event) || " by a client"}`,
+    severity: info,
+  },
+  expiringCertificate: {
+    text: (event) =>
+      `A client${event.address && ` (${callerText(event)})`} connected with a certificate that had ${span(event.totalMs)} left`,
+    severity: warning,
+  },
   alarmRaised: {
     text: (event) => `${alarmText(event)} was raised`,
     severity: ({ cause }) => (cause === "freeze" ? "info" : "problem"),
@@ -389,6 +413,12 @@ export function callText(event: EventFacts): string {
 
 function callerText({ address, user }: EventFacts): string {
   return user === "" ? address : `${user} at ${address}`;
+}
+
+/** Returns words such as " by root at 10.0.0.1". They are empty if the caller is unknown, or may not be shown. */
+export function byCaller(event: EventFacts): string {
+  const caller = event.address === "" ? event.user : callerText(event);
+  return caller && ` by ${caller}`;
 }
 
 function lasted({ durationMs, isOngoing }: EventFacts): string {

@@ -19,7 +19,7 @@ export interface ShownEvent extends Omit<
   readonly severity: EventSeverity;
   /** One sentence, without the member and the time. */
   readonly text: string;
-  /** `peer` and `formerLeader` are names, or IDs if the members were removed. */
+  /** `peer` and `formerLeader` are names, or IDs if the names are unknown. */
   readonly peer: string;
   readonly formerLeader: string;
   readonly peerId: string;

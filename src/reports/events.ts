@@ -10,6 +10,7 @@ import {
   type MemberEvent,
   memberVitals,
   processVitals,
+  type RemovedMember,
   trafficVitals,
 } from "../api/gen/events.ts";
 import { Events } from "../api/gen/methods.ts";
@@ -41,8 +42,6 @@ export async function readEvents(
   survey?: Survey,
 ): Promise<EventsReport> {
   const { reached, unreached } = survey ?? (await surveyMembers(client));
-  const names = new Map([...reached, ...unreached].map(({ id, label }) => [id, label]));
-  const nameOf: NameOf = (id) => names.get(id) ?? shownId(id);
   const request: EventsRequest = { sinceUnixMs, limit, kinds, vitalsOnly };
   const results = await Promise.all([
     // This sends nothing. It only produces a gap for each member that was not reached.
@@ -52,6 +51,8 @@ export async function readEvents(
   ]);
   const answers = results.flatMap((result) => result.answers);
   const gaps = results.flatMap((result) => result.gaps);
+  const removed = answers.flatMap(({ response }) => response.removedMembers);
+  const nameOf = memberNames([...reached, ...unreached], removed);
   if (!vitalsOnly && answers.some(({ response }) => response.isRedacted))
     gaps.push("Only users with the role root see the addresses, users, and leases in events.");
   const events = answers
@@ -67,6 +68,24 @@ export async function readEvents(
       ...clock,
     })),
     gaps,
+  };
+}
+
+/** A replacement often takes the name of the member that it replaces. The removed one is then shown with its ID too. */
+function memberNames(
+  current: readonly Pick<ReachedMember, "id" | "label">[],
+  removed: readonly RemovedMember[],
+): NameOf {
+  const labels = new Map([
+    ...removed.map(({ id, name }) => [id, printable(name)] as const),
+    ...current.map(({ id, label }) => [id, label] as const),
+  ]);
+  return (id) => {
+    const label = labels.get(id) ?? "";
+    if (label === "") return shownId(id);
+    if (current.some((member) => member.id === id)) return label;
+    const isShared = labels.entries().some(([other, text]) => other !== id && text === label);
+    return isShared ? `${label} (${idText(id)})` : label;
   };
 }
 

@@ -2,13 +2,14 @@
  * Encodes log entries: the protobuf message `quorate.Command` with the unchanged bytes of the client's request.
  *
  * ```
- * 0x08 | request id, varint | origin | tag of the kind, varint | length, varint | request
+ * 0x08 | request id, varint | origin | tag of the kind, varint | length, varint | request | caller
  * ```
  * The request id is first, so that a member can read it without decoding the rest. The origin says which user or member the entry
  * comes from. It has the fields `user` (2), `auth_revision` (3), and `own` (12), except those that are zero. It is empty for
  * requests of clients while authentication is off. The kind says which request follows, such as a put (see `CommandField`).
+ * Only an administrator's commands have a caller. It is last, because `readCommandField` takes the first message for the kind.
  */
-import type { CommandKind } from "../api/gen/command.ts";
+import { type Caller, type CommandKind, encodeCaller } from "../api/gen/command.ts";
 import type { TxnRequest } from "../api/gen/kv.ts";
 import { assert, assertDefined } from "../base/assert.ts";
 import { SlabAllocator } from "../base/slabs.ts";
@@ -67,18 +68,25 @@ export interface Origin {
   readonly authRevision: number;
   /** True for entries that a member proposes itself. They are applied without a permission check. */
   readonly own: boolean;
+  /** Who is to be named in the members' logs. */
+  readonly caller?: Caller | null;
 }
 
 export const INTERNAL_ORIGIN: Origin = { user: "", authRevision: 0, own: true };
+/** The origin of a client's request while authentication is off. */
+export const ANONYMOUS_ORIGIN: Origin = { user: "", authRevision: 0, own: false };
 
 /** A protobuf tag is the field's number times 8, plus its wire type. */
 const REQUEST_ID_TAG = 0x08;
 const USER_TAG = 0x12;
 const AUTH_REVISION_TAG = 0x18;
 const OWN_TAG = 0x60;
+const CALLER_FIELD = 49;
 const LENGTH_DELIMITED = 2;
-/** The maximum size of the request id's tag (1) and value (10), the tag of the kind (2), and the length (5). */
-const HEAD_BYTES_MAX = 1 + 10 + 2 + 5;
+/** The maximum size of a message's tag (2) and length (5). */
+const FRAME_BYTES_MAX = 2 + 5;
+/** The maximum size of the request id's tag (1) and value (10), and of the request's tag and length. */
+const HEAD_BYTES_MAX = 1 + 10 + FRAME_BYTES_MAX;
 /**
  * The maximum size of the origin without the user's name: the tag (1) and length (5) of `user`, the tag (1) and value (8) of
  * `auth_revision`, and `own` with its tag (2).
@@ -104,14 +112,22 @@ export function encodeCommand(
   origin: Origin | null = null,
 ): Uint8Array {
   const originBytes = origin === null ? 0 : ORIGIN_BYTES_MAX + Buffer.byteLength(origin.user);
-  const bytes = slabs.take(HEAD_BYTES_MAX + originBytes + body.length);
+  const caller = origin?.caller == null ? null : encodeCaller(origin.caller);
+  const callerBytes = caller === null ? 0 : FRAME_BYTES_MAX + caller.length;
+  const bytes = slabs.take(HEAD_BYTES_MAX + originBytes + body.length + callerBytes);
   bytes[0] = REQUEST_ID_TAG;
   let at = writeRequestId(bytes, prefix, sequence);
   if (origin !== null) at = writeOrigin(bytes, at, origin);
-  at = writeVarint(bytes, at, field * 8 + LENGTH_DELIMITED);
-  at = writeVarint(bytes, at, body.length);
-  bytes.set(body, at);
-  return bytes.subarray(0, at + body.length);
+  at = writeMessage(bytes, at, field, body);
+  if (caller !== null) at = writeMessage(bytes, at, CALLER_FIELD, caller);
+  return bytes.subarray(0, at);
+}
+
+function writeMessage(bytes: Buffer, from: number, field: number, message: Uint8Array): number {
+  const afterTag = writeVarint(bytes, from, field * 8 + LENGTH_DELIMITED);
+  const at = writeVarint(bytes, afterTag, message.length);
+  bytes.set(message, at);
+  return at + message.length;
 }
 
 /**

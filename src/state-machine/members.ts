@@ -24,7 +24,8 @@ export interface Roles {
 export class Members {
   readonly #writer: BucketWriter;
   readonly #byId = new Map<bigint, Member>();
-  readonly #removed = new Set<bigint>();
+  /** The names of the removed members, by id. */
+  readonly #removed = new Map<bigint, string>();
   /** The cached results of `list` and `roles`, which a member needs at each heartbeat. They are null after a change. */
   #list: readonly Member[] | null = null;
   #roles: Roles | null = null;
@@ -59,7 +60,12 @@ export class Members {
   }
 
   get removed(): ReadonlySet<bigint> {
-    return this.#removed;
+    return new Set(this.#removed.keys());
+  }
+
+  /** Returns the name that a removed member had, or null if no member with this id was removed. */
+  nameOfRemoved(id: bigint): string | null {
+    return this.#removed.get(id) ?? null;
   }
 
   /** Sets the first members of a new cluster. */
@@ -148,7 +154,7 @@ export class Members {
     this.#roles = null;
     if (member.removed) {
       this.#byId.delete(member.id);
-      this.#removed.add(member.id);
+      this.#removed.set(member.id, member.name);
     } else {
       this.#byId.set(member.id, member);
     }

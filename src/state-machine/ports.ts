@@ -69,6 +69,6 @@ export interface StateMachineEvents {
    * standby, the store's revision may have been raised too.
    */
   onFollowState(): void;
-  /** Called after each entry with a command. */
-  onApplied(kind: CommandKind["kind"], succeeded: boolean): void;
+  /** Called after each entry with a command. For an entry of a followed cluster, `command` may be the one from its log. */
+  onApplied(kind: CommandKind["kind"], succeeded: boolean, command: Command | null): void;
 }

@@ -239,7 +239,7 @@ export class StateMachine {
 
   #finish(entry: LogEntry, reply: Reply): void {
     this.buffer.seal(entry.index, entry.term);
-    this.#events?.onApplied(this.#entryKind, reply.kind !== "error");
+    this.#events?.onApplied(this.#entryKind, reply.kind !== "error", this.#command);
     if (this.#hasWaitingCall) this.#events?.onReply(this.#requestId.sequence, reply);
   }
 

@@ -12,6 +12,8 @@ export interface MemberLogger extends Logger {
   readonly dropped: number;
   /** Writes the buffered lines synchronously, before the process ends. */
   flush(): void;
+  /** From now on, a field with this ID is followed by one with the name. For example, `peer` is followed by `peerName`. */
+  nameMember(id: bigint, name: string): void;
 }
 
 /** --log-level accepts the level "panic", as etcd does. It is treated as "fatal". */
@@ -34,8 +36,10 @@ export function openLogger(
   const write = (line: string): void => {
     for (const target of targets) target.write(line);
   };
+  const names = new Map<bigint, string>();
   return {
-    ...openLog(LEVEL_ALIASES[level] ?? level, { write }, withHexIds),
+    ...openLog(LEVEL_ALIASES[level] ?? level, { write }, (fields) => withShownIds(fields, names)),
+    nameMember: (id, name) => void names.set(id, name),
     get dropped() {
       return opened.reduce((sum, { dropped }) => sum + dropped, 0);
     },
@@ -49,11 +53,13 @@ function descriptorOrPathOf(name: string): number | string {
   return /^(stderr|default)$/.test(name) ? 2 : name;
 }
 
-/** Prints ids, which are of type bigint, in hexadecimal, as etcd's tools do. */
-function withHexIds(fields: object): object {
+/** Prints ids, which are of type bigint, in hexadecimal, as etcd's tools do. Adds the names of members. */
+function withShownIds(fields: object, names: ReadonlyMap<bigint, string>): object {
   const out: Record<string, unknown> = {};
-  for (const [name, value] of Object.entries(fields)) {
-    out[name] = typeof value === "bigint" ? value.toString(16) : value;
+  for (const [field, value] of Object.entries(fields)) {
+    const isId = typeof value === "bigint";
+    out[field] = isId ? value.toString(16) : value;
+    if (isId && names.get(value)) out[`${field}Name`] = names.get(value);
   }
   return out;
 }

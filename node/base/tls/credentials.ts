@@ -8,10 +8,11 @@
  */
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
-import { createSecureContext, type TLSSocket } from "node:tls";
+import { createSecureContext, type PeerCertificate, type TLSSocket } from "node:tls";
 import { QuorateError } from "../../../src/base/errors.ts";
 import type { Logger } from "../../../src/base/ports.ts";
 import { dialHost, withoutPort } from "../../../src/base/urls.ts";
+import { addressOf } from "../../../src/grpc/peer.ts";
 import type { GrpcServer } from "../../../src/grpc/server.ts";
 import { SENT_NOTHING, type TlsListenerOptions } from "../../../src/grpc/tls.ts";
 import { findRejection } from "../../../src/x509/chain.ts";
@@ -79,6 +80,8 @@ export class Credentials {
   failures = 0;
   /** Returns the member's host names. The certificate must be valid for one of them, unless the list is empty. */
   hosts: () => readonly string[] = () => [];
+  /** Called after a handshake with a client certificate. Peers, whose addresses are checked later, are left out. */
+  onClientAccepted: (leaf: PeerCertificate, remoteAddress: string) => void = () => {};
   /** The hosts of the advertised client URLs. Clients may use others, so only a reload checks them (`advertised-hosts.ts`). */
   advertisedHosts: readonly string[] = [];
 
@@ -167,7 +170,9 @@ export class Credentials {
     const leaf = socket.getPeerCertificate(true);
     // Tracking begins before the check ends, because a reload may come while the check waits for DNS.
     this.#connections.add(socket, leaf, askToLeave);
-    return checkClient(this.settings, this.#material, leaf, socket.remoteAddress ?? "");
+    const reason = checkClient(this.settings, this.#material, leaf, socket.remoteAddress ?? "");
+    if (reason === null) this.onClientAccepted(leaf, addressOf(socket));
+    return reason;
   }
 
   /**

@@ -204,6 +204,7 @@ export class Replica extends EventEmitter<ReplicaEvents> {
     const members = this.#machine.members.list();
     // A member that has just joined has no member list until its first snapshot, and uses the peers that it found at its start.
     const known = members.length === 0 ? this.#peersAtStart : members;
+    for (const { id, name } of known) this.logger.nameMember(id, name);
     this.links.update(known);
     this.peers.update(known);
     this.emit("members", known);
@@ -304,7 +305,7 @@ export class Replica extends EventEmitter<ReplicaEvents> {
         this.#storage.membershipIndex = this.loop.applied + 1;
         this.connectPeers();
       },
-      onApplied: (kind, succeeded) => this.emit("applied", kind, succeeded),
+      onApplied: (kind, succeeded, command) => this.emit("applied", kind, succeeded, command),
       onChanges: (revision, changes, command, unlisted) =>
         this.emit("changes", revision, changes, command, unlisted),
       onRevoking: (lease, origin, request) => this.emit("revoking", lease, origin, request),

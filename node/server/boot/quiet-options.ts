@@ -19,7 +19,7 @@ export function quietOptions(config: Config): {
   failed.catch(() => {});
   const options: OpenOptions = {
     config,
-    logger: { ...silentLogger, dropped: 0, flush() {} },
+    logger: { ...silentLogger, dropped: 0, flush() {}, nameMember() {} },
     dial: () => {
       throw new QuorateError("unavailable", "a command on files does not connect to other members");
     },

@@ -4,6 +4,7 @@
  */
 import type { ServerCall } from "../../../src/grpc/service.ts";
 import { certificateName } from "../../base/tls/certificate-name.ts";
+import { recordAdministration } from "../../recorder/administration.ts";
 import type { Authors } from "../../recorder/authors.ts";
 import { authorOf } from "../../recorder/change-author.ts";
 import { EventRecord } from "../../recorder/event-record.ts";
@@ -38,7 +39,7 @@ export class ObserverLayer {
   readonly #authors: Authors;
 
   constructor(
-    { replica, health, integrity, logTimes }: ReplicaLayer,
+    { replica, health, integrity, logTimes, restartGate }: ReplicaLayer,
     services: ServiceLayer,
     { authors, diskAtStart, lastRun, rebuilt }: Opened,
   ) {
@@ -63,7 +64,7 @@ export class ObserverLayer {
       isBlank: diskAtStart.isBlank,
       rebuilt,
     });
-    this.#observeEntries(replica);
+    this.#observeEntries(replica, restartGate);
     this.#observeCalls(services.observers);
     this.#observeLeases(services.observers);
   }
@@ -88,9 +89,18 @@ export class ObserverLayer {
     ];
   }
 
-  #observeEntries(replica: Replica): void {
+  #observeEntries(replica: Replica, restartGate: ReplicaLayer["restartGate"]): void {
     const { events, holders, recorder } = this;
-    replica.on("applied", (kind, succeeded) => replica.stats.applies.onApplied(kind, succeeded));
+    replica.on("applied", (kind, succeeded, command) => {
+      replica.stats.applies.onApplied(kind, succeeded);
+      if (succeeded && command !== null && (kind === "membership" || kind === "compaction"))
+        recordAdministration(
+          replica,
+          events,
+          command,
+          restartGate.isReplay(replica.machine.appliedIndex),
+        );
+    });
     replica.on("changes", (revision, _, command) =>
       this.#authors.note(revision, authorOf(command)),
     );

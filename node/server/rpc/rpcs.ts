@@ -161,7 +161,7 @@ const RPCS: {
     memberRemove: { access: ROOT_ONLY, handle: cluster.memberRemove },
     memberUpdate: { access: ROOT_ONLY, handle: cluster.memberUpdate },
     memberList: { access: IDENTIFIED, diagnostic: true, handle: cluster.memberList },
-    memberPromote: { access: ROOT_ONLY, onLeader: cluster.memberPromote },
+    memberPromote: { access: ROOT_ONLY, handle: cluster.memberPromote },
   },
   Election: {
     campaign: {

@@ -62,15 +62,22 @@ export interface Command {
   authRevision: number;
   /** Set if a member proposed the entry itself, or has already checked the user. It is applied without a permission check. */
   own: boolean;
+  /** Who asked for a change of members or for a compaction. It is only logged, and has no effect on the state. */
+  caller: Caller | null;
   kind: CommandKind | null;
 }
 
 export function command(init: Partial<Command> | null = null): Command {
-  const m: Command = { requestId: 0n, user: "", authRevision: 0, own: false, kind: null };
+  const m: Command = { requestId: 0n, user: "", authRevision: 0, own: false, caller: null, kind: null };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendCommand(w: Writer, m: Command): void {
+  if (m.caller !== null) {
+    const before = w.size;
+    appendCaller(w, m.caller);
+    w.wrap(394, before);
+  }
   if (m.kind?.kind === "authRoleRevokePermission") {
     const before = w.size;
     appendAuthRoleRevokePermissionRequest(w, m.kind.value);
@@ -236,7 +243,7 @@ export function encodeCommand(m: Command): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_Command: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 16, 17, 18, 19, 20, 21, 22, 23, 24, 32, 33, 35, 36, 39, 40, 41, 42, 43, 46, 47, 48]);
+const KNOWN_Command: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 16, 17, 18, 19, 20, 21, 22, 23, 24, 32, 33, 35, 36, 39, 40, 41, 42, 43, 46, 47, 48, 49]);
 
 export function mergeCommand(r: Reader, m: Command): Command {
   while (r.at < r.end) {
@@ -432,6 +439,12 @@ export function mergeCommand(r: Reader, m: Command): Command {
         r.leave(outer);
         break;
       }
+      case 394: {
+        const outer = r.enter();
+        m.caller = mergeCaller(r, (m.caller) ?? caller());
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag, KNOWN_Command);
     }
@@ -441,6 +454,58 @@ export function mergeCommand(r: Reader, m: Command): Command {
 
 export function decodeCommand(buffer: Uint8Array, start = 0, end: number = buffer.length): Command {
   return mergeCommand(openReader(buffer, start, end), command());
+}
+
+export interface Caller {
+  /** The user, or the name in the client's certificate while authentication is off. */
+  user: string;
+  /** The client's host. */
+  address: string;
+}
+
+export function caller(init: Partial<Caller> | null = null): Caller {
+  const m: Caller = { user: "", address: "" };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendCaller(w: Writer, m: Caller): void {
+  if (m.address !== "") {
+    w.string(18, m.address);
+  }
+  if (m.user !== "") {
+    w.string(10, m.user);
+  }
+}
+
+export function encodeCaller(m: Caller): Uint8Array {
+  const w = openWriter();
+  appendCaller(w, m);
+  return w.finish();
+}
+
+const KNOWN_Caller: ReadonlySet<number> = new Set([1, 2]);
+
+export function mergeCaller(r: Reader, m: Caller): Caller {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.user = r.string();
+        break;
+      }
+      case 18: {
+        m.address = r.string();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_Caller);
+    }
+  }
+  return m;
+}
+
+export function decodeCaller(buffer: Uint8Array, start = 0, end: number = buffer.length): Caller {
+  return mergeCaller(openReader(buffer, start, end), caller());
 }
 
 /** The remaining time of leases, so that a new leader does not start again from their full time to live. */

@@ -89,14 +89,21 @@ export interface EventsResponse {
   /** The time of the oldest event that the member has, of any kind. */
   oldestUnixMs: number;
   vitals: MemberVitals | null;
+  /** The members that these events are about, and that have been removed since. */
+  removedMembers: readonly RemovedMember[];
 }
 
 export function eventsResponse(init: Partial<EventsResponse> | null = null): EventsResponse {
-  const m: EventsResponse = { header: null, events: [], more: false, isRedacted: false, oldestUnixMs: 0, vitals: null };
+  const m: EventsResponse = { header: null, events: [], more: false, isRedacted: false, oldestUnixMs: 0, vitals: null, removedMembers: [] };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendEventsResponse(w: Writer, m: EventsResponse): void {
+  for (let at = m.removedMembers.length - 1; at >= 0; at--) {
+    const before = w.size;
+    appendRemovedMember(w, m.removedMembers[at] as RemovedMember);
+    w.wrap(58, before);
+  }
   if (m.vitals !== null) {
     const before = w.size;
     appendMemberVitals(w, m.vitals);
@@ -129,10 +136,11 @@ export function encodeEventsResponse(m: EventsResponse): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_EventsResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6]);
+const KNOWN_EventsResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7]);
 
 export function mergeEventsResponse(r: Reader, m: EventsResponse): EventsResponse {
   let eventsList: MemberEvent[] | null = null;
+  let removedMembersList: RemovedMember[] | null = null;
   while (r.at < r.end) {
     const tag = r.tag();
     switch (tag) {
@@ -166,6 +174,12 @@ export function mergeEventsResponse(r: Reader, m: EventsResponse): EventsRespons
         r.leave(outer);
         break;
       }
+      case 58: {
+        const outer = r.enter();
+        m.removedMembers = removedMembersList = appended(removedMembersList, m.removedMembers, mergeRemovedMember(r, removedMember()));
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag, KNOWN_EventsResponse);
     }
@@ -175,6 +189,57 @@ export function mergeEventsResponse(r: Reader, m: EventsResponse): EventsRespons
 
 export function decodeEventsResponse(buffer: Uint8Array, start = 0, end: number = buffer.length): EventsResponse {
   return mergeEventsResponse(openReader(buffer, start, end), eventsResponse());
+}
+
+export interface RemovedMember {
+  id: bigint;
+  /** Empty if the member has never started. */
+  name: string;
+}
+
+export function removedMember(init: Partial<RemovedMember> | null = null): RemovedMember {
+  const m: RemovedMember = { id: 0n, name: "" };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendRemovedMember(w: Writer, m: RemovedMember): void {
+  if (m.name !== "") {
+    w.string(18, m.name);
+  }
+  if (m.id !== 0n) {
+    w.id(8, m.id);
+  }
+}
+
+export function encodeRemovedMember(m: RemovedMember): Uint8Array {
+  const w = openWriter();
+  appendRemovedMember(w, m);
+  return w.finish();
+}
+
+const KNOWN_RemovedMember: ReadonlySet<number> = new Set([1, 2]);
+
+export function mergeRemovedMember(r: Reader, m: RemovedMember): RemovedMember {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.id = r.uint64Id();
+        break;
+      }
+      case 18: {
+        m.name = r.string();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_RemovedMember);
+    }
+  }
+  return m;
+}
+
+export function decodeRemovedMember(buffer: Uint8Array, start = 0, end: number = buffer.length): RemovedMember {
+  return mergeRemovedMember(openReader(buffer, start, end), removedMember());
 }
 
 /**

@@ -27,8 +27,8 @@ import { encodeLogRequest, decodeLogRequest, encodeLogResponse, decodeLogRespons
 import type { LogRequest, LogResponse } from "./log.ts";
 import { encodeAlarmRequest, decodeAlarmRequest, encodeAlarmResponse, decodeAlarmResponse, encodeDefragmentRequest, decodeDefragmentRequest, encodeDefragmentResponse, decodeDefragmentResponse, encodeDowngradeRequest, decodeDowngradeRequest, encodeDowngradeResponse, decodeDowngradeResponse, encodeHashKVRequest, decodeHashKVRequest, encodeHashKVResponse, decodeHashKVResponse, encodeHashRequest, decodeHashRequest, encodeHashResponse, decodeHashResponse, encodeMoveLeaderRequest, decodeMoveLeaderRequest, encodeMoveLeaderResponse, decodeMoveLeaderResponse, encodeSnapshotRequest, decodeSnapshotRequest, encodeSnapshotResponse, decodeSnapshotResponse, encodeStatusRequest, decodeStatusRequest, encodeStatusResponse, decodeStatusResponse } from "./maintenance.ts";
 import type { AlarmRequest, AlarmResponse, DefragmentRequest, DefragmentResponse, DowngradeRequest, DowngradeResponse, HashKVRequest, HashKVResponse, HashRequest, HashResponse, MoveLeaderRequest, MoveLeaderResponse, SnapshotRequest, SnapshotResponse, StatusRequest, StatusResponse } from "./maintenance.ts";
-import { encodeAgreedRequest, decodeAgreedRequest, encodeAgreedResponse, decodeAgreedResponse, encodeCondemnRequest, decodeCondemnRequest, encodeCondemnResponse, decodeCondemnResponse, encodeDescribeRequest, decodeDescribeRequest, encodeDescribeResponse, decodeDescribeResponse, encodeFollowCatchUpRequest, decodeFollowCatchUpRequest, encodeFollowCatchUpResponse, decodeFollowCatchUpResponse, encodeForwardRequest, decodeForwardRequest, encodeForwardResponse, decodeForwardResponse, encodeLeaseRenewRequest, decodeLeaseRenewRequest, encodeLeaseRenewResponse, decodeLeaseRenewResponse, encodePeerMessages, decodePeerMessages, encodeRebuildRequest, decodeRebuildRequest, encodeSnapshotChunk, decodeSnapshotChunk, encodeSnapshotReply, decodeSnapshotReply, encodeTakeOverRequest, decodeTakeOverRequest, encodeTakeOverResponse, decodeTakeOverResponse } from "./peer.ts";
-import type { AgreedRequest, AgreedResponse, CondemnRequest, CondemnResponse, DescribeRequest, DescribeResponse, FollowCatchUpRequest, FollowCatchUpResponse, ForwardRequest, ForwardResponse, LeaseRenewRequest, LeaseRenewResponse, PeerMessages, RebuildRequest, SnapshotChunk, SnapshotReply, TakeOverRequest, TakeOverResponse } from "./peer.ts";
+import { encodeAgreedRequest, decodeAgreedRequest, encodeAgreedResponse, decodeAgreedResponse, encodeCondemnRequest, decodeCondemnRequest, encodeCondemnResponse, decodeCondemnResponse, encodeDescribeRequest, decodeDescribeRequest, encodeDescribeResponse, decodeDescribeResponse, encodeFollowCatchUpRequest, decodeFollowCatchUpRequest, encodeFollowCatchUpResponse, decodeFollowCatchUpResponse, encodeForwardRequest, decodeForwardRequest, encodeForwardResponse, decodeForwardResponse, encodeLearnerPromotion, decodeLearnerPromotion, encodeLeaseRenewRequest, decodeLeaseRenewRequest, encodeLeaseRenewResponse, decodeLeaseRenewResponse, encodePeerMessages, decodePeerMessages, encodeRebuildRequest, decodeRebuildRequest, encodeSnapshotChunk, decodeSnapshotChunk, encodeSnapshotReply, decodeSnapshotReply, encodeTakeOverRequest, decodeTakeOverRequest, encodeTakeOverResponse, decodeTakeOverResponse } from "./peer.ts";
+import type { AgreedRequest, AgreedResponse, CondemnRequest, CondemnResponse, DescribeRequest, DescribeResponse, FollowCatchUpRequest, FollowCatchUpResponse, ForwardRequest, ForwardResponse, LearnerPromotion, LeaseRenewRequest, LeaseRenewResponse, PeerMessages, RebuildRequest, SnapshotChunk, SnapshotReply, TakeOverRequest, TakeOverResponse } from "./peer.ts";
 import { encodeServerReflectionRequest, decodeServerReflectionRequest, encodeServerReflectionResponse, decodeServerReflectionResponse } from "./reflection.ts";
 import type { ServerReflectionRequest, ServerReflectionResponse } from "./reflection.ts";
 import { encodeUsageRequest, decodeUsageRequest, encodeUsageResponse, decodeUsageResponse, encodeWritersRequest, decodeWritersRequest, encodeWritersResponse, decodeWritersResponse } from "./usage.ts";
@@ -976,7 +976,7 @@ export const Peer: {
   readonly leaseRenew: MethodSpec<LeaseRenewRequest, LeaseRenewResponse, "unary">;
   readonly leaseTimeToLive: MethodSpec<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, "unary">;
   readonly leaseLeases: MethodSpec<LeaseLeasesRequest, LeaseLeasesResponse, "unary">;
-  readonly memberPromote: MethodSpec<MemberPromoteRequest, MemberPromoteResponse, "unary">;
+  readonly memberPromote: MethodSpec<LearnerPromotion, MemberPromoteResponse, "unary">;
   readonly moveLeader: MethodSpec<MoveLeaderRequest, MoveLeaderResponse, "unary">;
   readonly followStatus: MethodSpec<FollowStatusRequest, FollowStatusResponse, "unary">;
   readonly followSwitch: MethodSpec<FollowSwitchRequest, FollowSwitchResponse, "unary">;
@@ -1062,10 +1062,10 @@ export const Peer: {
     name: "MemberPromote",
     kind: "unary",
     rest: [],
-    requestType: "MemberPromoteRequest",
+    requestType: "LearnerPromotion",
     responseType: "MemberPromoteResponse",
-    encodeRequest: encodeMemberPromoteRequest,
-    decodeRequest: decodeMemberPromoteRequest,
+    encodeRequest: encodeLearnerPromotion,
+    decodeRequest: decodeLearnerPromotion,
     encodeResponse: encodeMemberPromoteResponse,
     decodeResponse: decodeMemberPromoteResponse,
   },

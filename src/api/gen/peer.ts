@@ -12,6 +12,8 @@ import { openWriter } from "../writer.ts";
 import type { Writer } from "../writer.ts";
 import { appendMember, mergeMember, member } from "./cluster.ts";
 import type { Member } from "./cluster.ts";
+import { appendCaller, mergeCaller, caller } from "./command.ts";
+import type { Caller } from "./command.ts";
 import { appendLeaseNews, mergeLeaseNews, leaseNews } from "./holders.ts";
 import type { LeaseNews } from "./holders.ts";
 import { appendWatchCreateRequest, mergeWatchCreateRequest, watchCreateRequest } from "./watch.ts";
@@ -2173,6 +2175,60 @@ export function mergeSnapshotReply(r: Reader, m: SnapshotReply): SnapshotReply {
 
 export function decodeSnapshotReply(buffer: Uint8Array, start = 0, end: number = buffer.length): SnapshotReply {
   return mergeSnapshotReply(openReader(buffer, start, end), snapshotReply());
+}
+
+export interface LearnerPromotion {
+  id: bigint;
+  caller: Caller | null;
+}
+
+export function learnerPromotion(init: Partial<LearnerPromotion> | null = null): LearnerPromotion {
+  const m: LearnerPromotion = { id: 0n, caller: null };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendLearnerPromotion(w: Writer, m: LearnerPromotion): void {
+  if (m.caller !== null) {
+    const before = w.size;
+    appendCaller(w, m.caller);
+    w.wrap(18, before);
+  }
+  if (m.id !== 0n) {
+    w.id(8, m.id);
+  }
+}
+
+export function encodeLearnerPromotion(m: LearnerPromotion): Uint8Array {
+  const w = openWriter();
+  appendLearnerPromotion(w, m);
+  return w.finish();
+}
+
+const KNOWN_LearnerPromotion: ReadonlySet<number> = new Set([1, 2]);
+
+export function mergeLearnerPromotion(r: Reader, m: LearnerPromotion): LearnerPromotion {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.id = r.uint64Id();
+        break;
+      }
+      case 18: {
+        const outer = r.enter();
+        m.caller = mergeCaller(r, (m.caller) ?? caller());
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_LearnerPromotion);
+    }
+  }
+  return m;
+}
+
+export function decodeLearnerPromotion(buffer: Uint8Array, start = 0, end: number = buffer.length): LearnerPromotion {
+  return mergeLearnerPromotion(openReader(buffer, start, end), learnerPromotion());
 }
 
 export interface LeaseRenewRequest {

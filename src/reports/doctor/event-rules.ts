@@ -10,6 +10,7 @@
  */
 import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
+import { byCaller } from "../event-text.ts";
 import type { ShownEvent } from "../events-report.ts";
 import { ADVICE } from "./advice.ts";
 import type { Evidence } from "./evidence.ts";
@@ -19,6 +20,7 @@ import {
   coveringPeriod,
   type Period,
   periodOf,
+  QUIET_MS,
   splitIntoSeries,
 } from "./fault.ts";
 import { indexByTime, type NearbySearch } from "./time-index.ts";
@@ -60,6 +62,7 @@ const RULES: ReadonlyMap<string, Rule> = new Map(
     clockJump,
     dataReplaced,
     alarmCleared,
+    memberChanged,
     rejectedConnections,
   }),
 );
@@ -151,6 +154,43 @@ function start(event: ShownEvent, evidence: IndexedEvidence): RuleFault {
     severity: "problem",
     cause: `${cause} It probably ran out of memory: it had ${size(atMemoryLimit.bytes)} of its limit of ${size(atMemoryLimit.limitBytes)}.`,
     remedy,
+  };
+}
+
+/**
+ * Reports a member that was down until it was removed. Its own record is gone with it, but each of its peers has recorded the
+ * outage and the removal. judge.ts merges their reports.
+ */
+function memberChanged(removal: ShownEvent, evidence: Evidence): RuleFault | null {
+  const { member, peer, peerId, unixMs } = removal;
+  // A member without a name has never started.
+  if (removal.cause !== "removedWhileDown" || peer === peerId) return null;
+  const absences = evidence.events
+    .filter(
+      (one) => one.kind === "peerUnreachable" && one.member === member && one.peerId === peerId,
+    )
+    .map((one) => ({ ...periodOf(one, evidence), isGone: one.cause === "gone" }));
+  const outage = splitIntoSeries(absences, QUIET_MS).at(-1);
+  if (outage === undefined) return null;
+  const { fromMs, untilMs } = coveringPeriod(outage);
+  // A member that ends because of its removal can close its links before a slower peer has applied that removal.
+  if (untilMs < unixMs - 2 * LONG_WAIT_MS) return null;
+  const how = outage.some(({ isGone }) => isGone)
+    ? "nothing listened at its address"
+    : "it did not answer its peers";
+  const added = evidence.events.find(
+    (one) => one.kind === "memberChanged" && one.cause.startsWith("added") && one.unixMs >= fromMs,
+  );
+  const replacement =
+    added === undefined ? "" : ` The member ${added.peer} has been added since it failed.`;
+  return {
+    kind: "down",
+    member: peer,
+    severity: "warning",
+    fromMs,
+    cause: `${peer} was down for ${span(unixMs - fromMs)}: ${how}. It was then removed${byCaller(removal)}.${replacement}`,
+    effect: "The cluster tolerated one failure less.",
+    remedy: `Unless it was stopped on purpose, read its last log line to see why.${added === undefined ? " To replace it, add a member (docs/running.md)." : ""}`,
   };
 }
 

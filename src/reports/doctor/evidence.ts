@@ -16,6 +16,8 @@ export interface Evidence {
   readonly foreignEndpoints?: readonly string[];
   /** Endpoints that the user gave, but at which no member answers. */
   readonly strayEndpoints?: readonly { readonly endpoint: string; readonly reason: string }[];
+  /** The client certificate with which `doctor` itself has connected, and its common name. */
+  readonly ownCertificate?: { readonly user: string; readonly notAfterUnixMs: number } | null;
   readonly alarms: readonly Alarm[];
   /** The events of all members, oldest first. They begin a little before `sinceUnixMs`, since a cause precedes its effects. */
   readonly events: readonly ShownEvent[];

@@ -3,12 +3,14 @@
  * and its vitals. etcd has neither, so its metrics are read instead. Whatever cannot be read becomes a gap
  * in the report.
  */
+import { X509Certificate } from "node:crypto";
 import { isSidelined, OTHER_HISTORY, OUTVOTED, SUSPENDED } from "../../api/boot.ts";
 import { isFreezeId } from "../../api/freeze-alarm.ts";
 import type { StatusResponse } from "../../api/gen/maintenance.ts";
 import { span } from "../../base/time-text.ts";
 import type { Client, TlsOptions } from "../../client/client.ts";
 import { toClientError } from "../../client/error.ts";
+import { readPem } from "../../client/tls.ts";
 import type { EventsReport, ShownEvent, ShownVitals } from "../events-report.ts";
 import { readEvents } from "../events.ts";
 import { type LockWait, readLockWaits } from "../locks.ts";
@@ -96,6 +98,7 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
     members,
     foreignEndpoints,
     strayEndpoints,
+    ownCertificate: ownCertificateOf(options.tls),
     alarms,
     events,
     growth,
@@ -140,6 +143,19 @@ async function evidenceOfReached(
   const why = typeof scraped === "string" ? scraped : "another member answers at its address";
   gaps.push(`Could not get metrics from ${name}: ${why}.`);
   return { ...withoutReadings, readings: null };
+}
+
+function ownCertificateOf(
+  tls: TlsOptions | undefined,
+): NonNullable<Evidence["ownCertificate"]> | null {
+  const pem = readPem(tls?.cert);
+  if (pem === null) return null;
+  const leaf = new X509Certificate(pem);
+  // A certificate that names its owner only in an extension has no subject.
+  const user = printable(
+    /.*^CN=(?<name>[^\n]*)/ms.exec(leaf.subject || "")?.groups?.["name"] ?? "",
+  );
+  return { user, notAfterUnixMs: leaf.validToDate.getTime() };
 }
 
 /** `members` begins with the reached members, in their order. */

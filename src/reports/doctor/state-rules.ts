@@ -10,6 +10,7 @@
  * severe faults are merged into one finding, the fault with the highest `weight` describes it; the default weight is 0. The
  * report lists a fault with `isSymptom` after its likely causes. "The alert" is the Prometheus alert for the same condition.
  */
+import { CERTIFICATE_WARNING_MS } from "../../api/certificate-expiry.ts";
 import { SPLIT_REMEDY } from "../../api/split-remedy.ts";
 import { compareHashes } from "../../base/witnesses.ts";
 import { MEMBER_STATES, type MemberState } from "../../api/member-states.ts";
@@ -19,14 +20,19 @@ import { CLOSES_AT_ONCE } from "./closing.ts";
 import { WRITE_PROBLEM_MS, WRITE_WARNING_MS } from "./disk-limits.ts";
 import { TWO_CLUSTERS_EFFECT } from "./endpoint-rules.ts";
 import type { Evidence, Link, MemberEvidence } from "./evidence.ts";
-import { type Fault, lostVoterEffect, ongoingPeriod, quorumOf, periodOfAlarm } from "./fault.ts";
+import {
+  type Fault,
+  lostVoterEffect,
+  ongoingPeriod,
+  periodOf,
+  quorumOf,
+  periodOfAlarm,
+} from "./fault.ts";
 import { LINK_CAUSES } from "./link-rules.ts";
 import { clientText, counted, list } from "./words.ts";
 
 /** Two clocks agree if they differ by at most this much, plus the errors of their measurements. */
 const CLOCK_TOLERANCE_MS = 1_000;
-/** A certificate that expires within this time is a warning. The alert has the same threshold. */
-const CERTIFICATE_WARNING_MS = 7 * 86_400_000;
 /** Certificates that last only a day are common, so expiry is a problem only in the last hour. */
 const CERTIFICATE_PROBLEM_MS = 3_600_000;
 /**
@@ -70,6 +76,7 @@ export function stateFaults(evidence: Evidence): Fault[] {
   return [
     ...quorumFaults(evidence),
     ...evidence.members.flatMap((member) => rules.flatMap((rule) => rule(member, evidence))),
+    ...clientCertificateFaults(evidence),
     ...leakedLeaseFaults(evidence),
     ...alarmFaults(evidence),
     ...hashFaults(evidence),
@@ -250,11 +257,10 @@ function certificateFaults({ name, readings }: MemberEvidence, evidence: Evidenc
   );
   if (expiring.length === 0) return [];
   const leftMs = Math.min(...expiring.map(({ notAfterUnixMs }) => notAfterUnixMs)) - nowMs;
-  const sentences = expiring.map(({ use, notAfterUnixMs }) => {
-    const ms = notAfterUnixMs - nowMs;
-    const when = ms > 0 ? `expires in ${span(ms)}` : `expired ${span(-ms)} ago`;
-    return `The certificate in --${use} of ${name} ${when}.`;
-  });
+  const sentences = expiring.map(
+    ({ use, notAfterUnixMs }) =>
+      `The certificate in --${use} of ${name} ${expiryText(notAfterUnixMs - nowMs)}.`,
+  );
   const severity = leftMs < CERTIFICATE_PROBLEM_MS ? "problem" : "warning";
   return [
     {
@@ -265,6 +271,36 @@ function certificateFaults({ name, readings }: MemberEvidence, evidence: Evidenc
       cause: sentences.join(" "),
     },
   ];
+}
+
+/** Warns of the certificate of `doctor` itself, and of those with which other clients have connected. */
+function clientCertificateFaults(evidence: Evidence): Fault[] {
+  const { ownCertificate: own, events, unixMs } = evidence;
+  const common = {
+    kind: "certificate",
+    member: null,
+    severity: "warning",
+    remedy: "Give the client a new certificate (docs/tls.md).",
+  } as const;
+  const others = events
+    .filter(({ kind, isSummary }) => kind === "expiringCertificate" && !isSummary)
+    .map((event) => ({
+      ...common,
+      ...periodOf(event, evidence),
+      subject: `client ${event.user}`,
+      cause: `${clientText(event)} connected with a certificate that ${expiryText(event.unixMs + event.totalMs - unixMs)}.`,
+    }));
+  const leftMs = (own?.notAfterUnixMs ?? Infinity) - unixMs - referenceClock(evidence).aheadMs;
+  if (own == null || leftMs >= CERTIFICATE_WARNING_MS) return others;
+  const cause = `The certificate of this command${own.user && ` (user ${own.user})`} ${expiryText(leftMs)}.`;
+  return [
+    { ...common, ...ongoingPeriod(evidence), subject: `client ${own.user}`, cause, weight: 1 },
+    ...others,
+  ];
+}
+
+function expiryText(leftMs: number): string {
+  return leftMs > 0 ? `expires in ${span(leftMs)}` : `expired ${span(-leftMs)} ago`;
 }
 
 function stuckFaults({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {

@@ -39,6 +39,7 @@ const silent: MemberLogger = {
   error() {},
   flush() {},
   dropped: 0,
+  nameMember() {},
 };
 const NEVER: AbortSignal = new AbortController().signal;
 export const ANONYMOUS: Caller = {

@@ -6,9 +6,11 @@
  * with every change of users or roles.
  */
 import { API_ERRORS, type ApiError } from "../../../../src/api/api-errors.ts";
+import type { Caller } from "../../../../src/api/gen/command.ts";
 import type { Login, TokenFacts } from "../../../../src/api/gen/peer.ts";
 import { parseToken } from "../../../../src/auth/token.ts";
 import type { User } from "../../../../src/auth/users.ts";
+import { withoutPort } from "../../../../src/base/urls.ts";
 import type { ServerCall } from "../../../../src/grpc/service.ts";
 import { INTERNAL_ORIGIN, type Origin } from "../../../../src/state-machine/command.ts";
 import type { Replica } from "../../../replica/consensus/replica.ts";
@@ -179,6 +181,18 @@ export function nameOfCaller(context: CallContext, caller: Credentials): string 
   if (token?.kind === "simple")
     return context.replica.machine.auth.tokens.userOf(token.value) ?? "";
   return token?.value.user ?? "";
+}
+
+/** Returns the caller of an administrator's command, for the log entry. */
+export function callerOf(
+  context: CallContext,
+  call: ServerCall,
+  principal: Principal | null,
+): Caller {
+  return {
+    user: principal?.user ?? nameOfCaller(context, call),
+    address: withoutPort(call.remoteAddress),
+  };
 }
 
 export function tokenOf(call: Credentials): string | null {

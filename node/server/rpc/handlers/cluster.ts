@@ -7,6 +7,7 @@ import {
   type Member as ApiMember,
   decodeMemberAddRequest,
   decodeMemberListRequest,
+  decodeMemberPromoteRequest,
   decodeMemberRemoveRequest,
   decodeMemberUpdateRequest,
   encodeMemberAddResponse,
@@ -16,6 +17,7 @@ import {
 } from "../../../../src/api/gen/cluster.ts";
 import { MembershipChangeKind, storedMember } from "../../../../src/api/gen/command.ts";
 import { Peer } from "../../../../src/api/gen/methods.ts";
+import { encodeLearnerPromotion } from "../../../../src/api/gen/peer.ts";
 import { isSameUrl } from "../../../../src/base/urls.ts";
 import type { UnaryCall } from "../../../../src/grpc/service.ts";
 import type { Member } from "../../../../src/state-machine/members.ts";
@@ -29,9 +31,10 @@ import type { Replica } from "../../../replica/consensus/replica.ts";
 import type { ClusterContext } from "../context.ts";
 import { headerOf } from "../headers.ts";
 import { changeMembers, strictReconfigError, validateUpToDate } from "./member-change.ts";
-import { authRevisionError } from "../access/principal.ts";
+import { authRevisionError, callerOf, type Principal } from "../access/principal.ts";
 import { dataWithheldError } from "../peers/refuse-peer.ts";
 import type { LeaderCall, Unary } from "../row.ts";
+import { forwarding } from "../run-on-leader.ts";
 
 /** A learner can be promoted once it has this share of the leader's log. */
 const READY_SHARE = 0.9;
@@ -57,7 +60,12 @@ export const memberList: Unary<ClusterContext> = (context, call, message, princi
   else linearize(replica).then(answer, (error: unknown) => failWith(call, error));
 };
 
-export function memberAdd(context: ClusterContext, call: UnaryCall, message: Uint8Array): void {
+export function memberAdd(
+  context: ClusterContext,
+  call: UnaryCall,
+  message: Uint8Array,
+  principal: Principal | null,
+): void {
   const { replica } = context;
   const { peerUrls: given, isLearner } = decodeMemberAddRequest(message);
   const peerUrls = parsePeerUrls(given);
@@ -72,7 +80,7 @@ export function memberAdd(context: ClusterContext, call: UnaryCall, message: Uin
     strictReconfigError(context, isLearner ? "addLearner" : "addVoter", id) ??
     takenUrlError(replica, member) ??
     (isLearner ? learnerLimitError(replica) : null);
-  changeMembers(context, { kind, member }, validate).then(
+  changeMembers(context, { kind, member }, callerOf(context, call, principal), validate).then(
     () => {
       const header = headerOf(replica, NO_REVISION);
       const members = apiMembers(replica);
@@ -82,15 +90,21 @@ export function memberAdd(context: ClusterContext, call: UnaryCall, message: Uin
   );
 }
 
-export function memberRemove(context: ClusterContext, call: UnaryCall, message: Uint8Array): void {
+export function memberRemove(
+  context: ClusterContext,
+  call: UnaryCall,
+  message: Uint8Array,
+  principal: Principal | null,
+): void {
   const { replica } = context;
   const id = decodeMemberRemoveRequest(message).id as MemberId;
   const change = { kind: MembershipChangeKind.remove, member: storedMember({ id }) };
   const validate = (): ApiError | null => strictReconfigError(context, "remove", id);
+  const caller = callerOf(context, call, principal);
   // Validate once in advance, so that a removal that is rejected does not move the leadership.
   validateUpToDate(context, validate)
     .then(() => transferBeforeRemoval(replica, context.states, id))
-    .then(() => changeMembers(context, change, validate))
+    .then(() => changeMembers(context, change, caller, validate))
     // Make the removal durable here first, because the removed member may be deleted as soon as the call is answered.
     .then(() => replica.loop.saved())
     .then(
@@ -102,7 +116,12 @@ export function memberRemove(context: ClusterContext, call: UnaryCall, message: 
     );
 }
 
-export function memberUpdate(context: ClusterContext, call: UnaryCall, message: Uint8Array): void {
+export function memberUpdate(
+  context: ClusterContext,
+  call: UnaryCall,
+  message: Uint8Array,
+  principal: Principal | null,
+): void {
   const { replica } = context;
   const { id, peerUrls: given } = decodeMemberUpdateRequest(message);
   const peerUrls = parsePeerUrls(given);
@@ -114,7 +133,7 @@ export function memberUpdate(context: ClusterContext, call: UnaryCall, message: 
   // An unknown member passes here, so that the state machine reports it as not found.
   const validate = (): ApiError | null =>
     replica.machine.members.get(id) === null ? null : takenUrlError(replica, change.member);
-  changeMembers(context, change, validate).then(
+  changeMembers(context, change, callerOf(context, call, principal), validate).then(
     () => {
       const header = headerOf(replica, NO_REVISION);
       call.reply(encodeMemberUpdateResponse({ header, members: apiMembers(replica) }));
@@ -123,17 +142,23 @@ export function memberUpdate(context: ClusterContext, call: UnaryCall, message: 
   );
 }
 
+export const memberPromote: Unary<ClusterContext> = (context, call, message, principal) => {
+  const { id } = decodeMemberPromoteRequest(message);
+  const request = encodeLearnerPromotion({ id, caller: callerOf(context, call, principal) });
+  forwarding(promoteLearner)(context, call, request, principal);
+};
+
 /**
  * Promotes a learner. The leader runs this, because only the leader knows how much of the log the learner has. The member list in
  * the response is also the leader's, since other members may lag. The member that the client has called adds the header, in
  * `finish`.
  */
-export const memberPromote: LeaderCall<ClusterContext, typeof Peer.memberPromote> = {
+export const promoteLearner: LeaderCall<ClusterContext, typeof Peer.memberPromote> = {
   via: Peer.memberPromote,
   kind: "write",
-  async run(context, { id }) {
+  async run(context, { id, caller }) {
     const change = { kind: MembershipChangeKind.promote, member: storedMember({ id }) };
-    await changeMembers(context, change, () => promotionError(context, id));
+    await changeMembers(context, change, caller, () => promotionError(context, id));
     context.replica.stats.learnerPromotions++;
     return { header: null, members: apiMembers(context.replica) };
   },

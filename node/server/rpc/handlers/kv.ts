@@ -19,7 +19,12 @@ import { openReader } from "../../../../src/api/reader.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "../../../../src/api/validate.ts";
 import { copyBytes } from "../../../../src/base/bytes.ts";
 import type { UnaryCall } from "../../../../src/grpc/service.ts";
-import { CommandField, type Write } from "../../../../src/state-machine/command.ts";
+import { callerOf } from "../access/principal.ts";
+import {
+  ANONYMOUS_ORIGIN,
+  CommandField,
+  type Write,
+} from "../../../../src/state-machine/command.ts";
 import type { Reply } from "../../../../src/state-machine/reply.ts";
 import { fail, failWith } from "../../../replica/consensus/fail.ts";
 import { corruptError, nonVoterError } from "../../../replica/consensus/propose.ts";
@@ -91,7 +96,7 @@ export const compact: Unary<KvContext> = (context, call, message, principal) => 
     CommandField.compaction,
     message,
     physical ? answerPhysicalCompaction : answerCompaction,
-    principal,
+    { ...(principal ?? ANONYMOUS_ORIGIN), caller: callerOf(context, call, principal) },
   );
 };
 

@@ -1,8 +1,12 @@
 /** Validates a membership change and proposes it. The cluster makes one change at a time. */
 import { API_ERRORS, toError, type ApiError } from "../../../../src/api/api-errors.ts";
-import { encodeMembershipChange, type MembershipChange } from "../../../../src/api/gen/command.ts";
+import {
+  type Caller,
+  encodeMembershipChange,
+  type MembershipChange,
+} from "../../../../src/api/gen/command.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
-import { CommandField } from "../../../../src/state-machine/command.ts";
+import { CommandField, INTERNAL_ORIGIN } from "../../../../src/state-machine/command.ts";
 import { EntryKind, type MemberId, NO_MEMBER } from "../../../../src/raft/types.ts";
 import type { Replica } from "../../../replica/consensus/replica.ts";
 import {
@@ -50,6 +54,7 @@ export async function validateUpToDate(
 export async function changeMembers(
   context: ClusterContext,
   change: MembershipChange,
+  caller: Caller | null,
   validate: () => ApiError | null,
 ): Promise<void> {
   const { replica } = context;
@@ -63,6 +68,7 @@ export async function changeMembers(
         CommandField.membership,
         body,
         EntryKind.membership,
+        { ...INTERNAL_ORIGIN, caller },
       );
       if (reply.kind === "error") throw toError(reply.error);
       return;

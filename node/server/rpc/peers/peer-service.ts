@@ -38,7 +38,7 @@ import { DENIED_TTL, type Renewal } from "../../../replica/consensus/lease-manag
 import type { Integrity } from "../../../replica/integrity/integrity.ts";
 import { failWith } from "../../../replica/consensus/fail.ts";
 import { IGNORE_ALL } from "../access/authorize.ts";
-import { apiMembers, memberPromote } from "../handlers/cluster.ts";
+import { apiMembers, promoteLearner } from "../handlers/cluster.ts";
 import * as follow from "../handlers/follow.ts";
 import { HostedCall } from "../forward/host.ts";
 import { catchUp } from "../range/fresh-reads.ts";
@@ -102,7 +102,7 @@ export function buildPeerRouter(
     leaseRenew: unary((request) => renewLeases(contexts.lease, request)),
     leaseTimeToLive: leaderOnly(contexts.lease, lease.timeToLive),
     leaseLeases: leaderOnly(contexts.lease, lease.leases),
-    memberPromote: leaderOnly(contexts.cluster, memberPromote),
+    memberPromote: leaderOnly(contexts.cluster, promoteLearner),
     moveLeader: () => null, // clients have to call the leader itself
     followStatus: leaderOnly(contexts.follow, follow.status),
     followSwitch: leaderOnly(contexts.follow, follow.switchOver),

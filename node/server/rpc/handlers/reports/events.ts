@@ -8,6 +8,7 @@ import {
   type EventsResponse,
   type MemberEvent,
   type MemberVitals,
+  type RemovedMember,
 } from "../../../../../src/api/gen/events.ts";
 import { copyBytes } from "../../../../../src/base/bytes.ts";
 import type { UnaryCall } from "../../../../../src/grpc/service.ts";
@@ -91,9 +92,18 @@ async function answer(
     more: newest.length < found.length,
     isRedacted,
     oldestUnixMs: events.oldestUnixMs,
+    removedMembers: removedMembersIn(replica, newest),
     vitals: isRedacted ? redactedVitals(vitals) : vitals,
   });
   call.reply({ parts: [...parts, otherFields] });
+}
+
+function removedMembersIn({ machine }: Replica, events: readonly MemberEvent[]): RemovedMember[] {
+  const mentioned = new Set(events.flatMap(({ peer, formerLeader }) => [peer, formerLeader]));
+  return [...mentioned].flatMap((id) => {
+    const name = machine.members.nameOfRemoved(id);
+    return name === null ? [] : { id, name };
+  });
 }
 
 function encode(fields: Partial<EventsResponse>): Uint8Array {

@@ -7,6 +7,7 @@ export function openLogger(): MemberLogger {
     machine.log(`${level} ${message} ${toText(fields)}`);
   return {
     dropped: 0,
+    nameMember() {},
     debug: () => {},
     info: write("info"),
     warn: write("warn"),

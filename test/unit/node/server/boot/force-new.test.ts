@@ -63,7 +63,7 @@ class MemberFiles implements Disposable {
   ): Promise<Opened> {
     return await openMember({
       config: this.config(),
-      logger: { ...silentLogger, dropped: 0, flush() {} },
+      logger: { ...silentLogger, dropped: 0, flush() {}, nameMember() {} },
       dial: () => assert.fail("no peer is contacted"),
       bootstrap: null,
       force,
