@@ -8,6 +8,8 @@ import type * as GoogleAuth from "google-auth-library";
 import { createPrivateKey } from "node:crypto";
 import type { Readable } from "node:stream";
 import { json as readJson, text as readText } from "node:stream/consumers";
+import { decodePassword } from "../base/text.ts";
+import { rereadUserBytes } from "../base/user-file.ts";
 import { BucketStore, type StoreLimits } from "./bucket-store.ts";
 import { slicesOf } from "./parts.ts";
 import type {
@@ -92,7 +94,10 @@ function loginOptions(sdk: Sdk, credentials: GcsCredentials): Google.StorageOpti
           audience: `//iam.googleapis.com/${credentials.provider}`,
           subject_token_type: "urn:ietf:params:oauth:token-type:jwt",
           token_url: credentials.exchangeUrl,
-          credential_source: { file: credentials.tokenFile },
+          subject_token_supplier: {
+            getSubjectToken: async () =>
+              decodePassword(credentials.tokenFile, await rereadUserBytes(credentials.tokenFile)),
+          },
         }),
       };
     case "environment":

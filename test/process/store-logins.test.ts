@@ -88,7 +88,7 @@ function rejectInJson(code, message) {
 /** Opens a store whose logins get the status and the body from `login`. Its empty bucket reports each token to `onUse`. */
 async function open(test, provider, login, onUse = () => {}) {
   const listener = async (request, response) => {
-    await text(request);
+    const received = await text(request);
     const send = (status, body) => {
       const type = body.startsWith("<") ? "text/xml" : "application/json";
       response.writeHead(status, { "content-type": type, "metadata-flavor": "Google" }).end(body);
@@ -97,7 +97,7 @@ async function open(test, provider, login, onUse = () => {}) {
     if (request.url.includes("openid-configuration")) {
       const urls = { authorization_endpoint: base, token_endpoint: `${base}/token` };
       send(200, JSON.stringify({ issuer: `${base}/v2.0`, jwks_uri: base, ...urls }));
-    } else if (/^\/login|^\/computeMetadata/.test(request.url)) send(...login());
+    } else if (/^\/login|^\/computeMetadata/.test(request.url)) send(...login(received));
     else {
       const { authorization, "x-amz-security-token": token } = request.headers;
       onUse(token ?? authorization.replace("Bearer ", ""));
@@ -174,6 +174,20 @@ for (const [name, provider] of Object.entries(PROVIDERS))
       assert.equal(await store.head("file", signal), null);
       assert.deepEqual(expired, []);
     });
+  });
+
+for (const name of ["Google", "Microsoft"])
+  it(`a token file for ${name} is read like any other file that a user has saved`, async (test) => {
+    test.after(() => writeFileSync(tokenFile, "SECRET-of-the-pod"));
+    writeFileSync(tokenFile, "\ufeffSECRET-of-the-pod\r\n", "utf16le");
+    const sent = [];
+    const store = await open(test, PROVIDERS[name], (body) => {
+      const form = new URLSearchParams(body);
+      sent.push(form.get("subject_token") ?? form.get("client_assertion"));
+      return [200, grantInJson("token", 3600)];
+    });
+    await store.head("file", signal);
+    assert.deepEqual(sent, ["SECRET-of-the-pod"]);
   });
 
 it("Google's library does not start gcloud", async (test) => {
