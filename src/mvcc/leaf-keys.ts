@@ -56,34 +56,26 @@ export class LeafKeys {
 
   /** The first slot with a key at or above `key`. */
   lowerBound(key: Key): number {
+    const found = this.find(key);
+    return found < 0 ? ~found : found;
+  }
+
+  /** The slot of `key`. If the key is absent, the bitwise complement of the slot at which it belongs, which is negative. */
+  find(key: Key): number {
     const { count } = this;
     const prefix = this.#prefix;
-    if (!key.startsWith(prefix)) return key < prefix ? 0 : count;
+    if (!key.startsWith(prefix)) return key < prefix ? ~0 : ~count;
     const heads = this.#heads;
     const head = headOf(key, prefix.length);
     let from = firstHeadFrom(heads, count, head);
-    if (from === count || heads[from] !== head || this.#compareAfterPrefix(from, key) >= 0)
-      return from;
-    // The key at `from` has the same head, but is below `key`. Continue among the keys with that head, by their further bytes.
-    let end = count;
-    while (from < end) {
-      const middle = (from + end) >>> 1;
-      if (heads[middle] === head && this.#compareAfterPrefix(middle, key) < 0) from = middle + 1;
-      else end = middle;
+    // Keys with the same head are told apart by their further bytes. Usually there is at most one, so the first is tried first.
+    for (let end = count, at = from; from < end; at = (from + end) >>> 1) {
+      const order = heads[at] === head ? this.#compareAfterPrefix(at, key) : 1;
+      if (order === 0) return at;
+      if (order < 0) from = at + 1;
+      else end = at;
     }
-    return from;
-  }
-
-  /** Negative, zero or positive, as the key in the slot is below, equal to or above `key`. */
-  compare(slot: number, key: Key): number {
-    const prefix = this.#prefix;
-    if (!key.startsWith(prefix)) return key < prefix ? 1 : -1;
-    return this.#compareAfterPrefix(slot, key);
-  }
-
-  equals(slot: number, key: Key): boolean {
-    const length = (this.#ends[slot] as number) - this.#beginOf(slot);
-    return length === key.length && this.compare(slot, key) === 0;
+    return ~from;
   }
 
   /** Inserts `key` at `slot`, which must be its place in the order. There must be room. */
@@ -100,7 +92,9 @@ export class LeafKeys {
     ends[slot] = begin + length;
     this.count = count + 1;
     const prefix = this.#prefix;
-    if (count === 0 || !key.startsWith(prefix)) {
+    // A key between two others has their prefix.
+    const isOuter = slot === 0 || slot === count;
+    if (count === 0 || (isOuter && !key.startsWith(prefix))) {
       this.#recomputeHeads();
       return;
     }
@@ -170,7 +164,7 @@ export class LeafKeys {
     return slot === 0 ? 0 : (this.#ends[slot - 1] as number);
   }
 
-  /** Like `compare`, for a `key` that begins with the prefix. */
+  /** Negative, zero or positive, as the key in the slot is below, equal to or above `key`, which begins with the prefix. */
   #compareAfterPrefix(slot: number, key: Key): number {
     const bytes = this.#bytes;
     const begin = this.#beginOf(slot);

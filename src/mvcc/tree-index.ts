@@ -35,6 +35,9 @@ import {
 import { type CachedRecord, ValueCache } from "./value-cache.ts";
 import type { Version } from "./version.ts";
 
+/** What `LeafKeys.find` returns for a key that is below all keys of the leaf. */
+const BEFORE_FIRST_SLOT = ~0;
+
 export class TreeIndex {
   readonly cache: ValueCache;
   #root: Node = new Leaf();
@@ -345,32 +348,17 @@ export class TreeIndex {
   /** Sets `#leaf` and `#slot` to the position of `key`. Returns false if the key is absent. */
   #seek(key: Key): boolean {
     if (this.#isPathValid && key === this.#soughtKey) return this.#isFound;
-    if (this.#isPathValid && this.#belongsToLeaf(key)) {
-      const { keys, count } = this.#leaf;
-      const next = this.#slot + 1;
-      // Keys often come in order, so the next slot is tried first.
-      const belongsInNextSlot =
-        next <= count &&
-        keys.compare(next - 1, key) < 0 &&
-        (next === count || keys.compare(next, key) >= 0);
-      this.#slot = belongsInNextSlot ? next : this.#leaf.lowerBound(key);
-    } else {
+    // Keys often come in order, so the leaf of the last descent is tried first.
+    const mayBelong = this.#isPathValid && (this.#nextLeafKey === null || key < this.#nextLeafKey);
+    let found = mayBelong ? this.#leaf.keys.find(key) : BEFORE_FIRST_SLOT;
+    if (found === BEFORE_FIRST_SLOT) {
       this.#descend(key);
-      this.#slot = this.#leaf.lowerBound(key);
+      found = this.#leaf.keys.find(key);
     }
     this.#soughtKey = key;
-    this.#isFound = this.#slot < this.#leaf.count && this.#leaf.keys.equals(this.#slot, key);
+    this.#isFound = found >= 0;
+    this.#slot = found < 0 ? ~found : found;
     return this.#isFound;
-  }
-
-  /** Whether `key` belongs to the leaf of the last descent. */
-  #belongsToLeaf(key: Key): boolean {
-    const { keys, count } = this.#leaf;
-    return (
-      count > 0 &&
-      (this.#nextLeafKey === null || key < this.#nextLeafKey) &&
-      keys.compare(0, key) <= 0
-    );
   }
 
   #descend(key: Key): void {
