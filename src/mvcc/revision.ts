@@ -59,3 +59,17 @@ export function readRevisionKey(bytes: Uint8Array): FullRevision & { readonly to
   );
   return { main: main as Revision, sub, tombstone };
 }
+
+// The key of a revision's record is the byte of its bucket, followed by the revision key. These functions create no object.
+
+export function mainOfRecordKey(recordKey: Uint8Array): number {
+  return readU64(recordKey, 1);
+}
+
+export function subOfRecordKey(recordKey: Uint8Array): number {
+  return readU64(recordKey, 9);
+}
+
+export function isTombstoneKey(recordKey: Uint8Array): boolean {
+  return recordKey.length === 1 + REVISION_KEY_BYTES + 1;
+}
