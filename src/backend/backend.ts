@@ -180,6 +180,11 @@ export interface IterateOptions {
    *   view is no longer isolated from later commits.
    */
   readonly fromTables?: boolean;
+  /**
+   * The range may have thousands of revisions, which the view then reads from the table files if that gives the same rows. Use it
+   * right after taking the view, and without `reverse`.
+   */
+  readonly isLong?: boolean;
   /** With `fromTables`: the range has too few records to be worth opening the tables. */
   readonly isShort?: boolean;
 }

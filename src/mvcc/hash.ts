@@ -195,7 +195,7 @@ async function scan(
   const { backend, buffer, scheduler } = core;
   await buffer.drain();
   const view = backend.view();
-  const rows = view.iterate(recordKeyOf(0), recordKeyOf(revision + 1));
+  const rows = view.iterate(recordKeyOf(0), recordKeyOf(revision + 1), { isLong: true });
   try {
     let sliceEndMs = scheduler.now() + SLICE_MS;
     let batch = await rows.next(ROWS_MAX, BYTES_MAX);

@@ -82,7 +82,7 @@ export class SnapshotSender {
   /** Resolves with the bytes sent, once the peer has all of them on disk. */
   async run(view: BackendView): Promise<number> {
     // For a record in a value file, this returns only a summary. `packRows` reads the whole record later.
-    const rows = view.iterate(Buffer.alloc(0), null, { summaries: true });
+    const rows = view.iterate(Buffer.alloc(0), null, { summaries: true, isLong: true });
     let reading = rows.next(this.#pace.rows, READ_BYTES);
     try {
       for (;;) {

@@ -8,7 +8,7 @@
 import { codeOf } from "../../base/errors.ts";
 import type { RecordVisitor } from "../backend.ts";
 import type { Bucket } from "../buckets.ts";
-import { readLayers } from "./manifest.ts";
+import { type Layer, readLayers } from "./manifest.ts";
 import { LayerReader } from "./table.ts";
 
 /**
@@ -75,12 +75,20 @@ export class TableScan {
 
   /**
    * Visits records until `isEnough` returns true, and then returns "paused": a later call continues the scan. Returns "replaced"
-   * if a merge has deleted a table that the scan still needs, and the scan cannot continue.
+   * if a merge has deleted a table that the scan still needs, and the scan cannot continue. It also does if `areTablesValid`
+   * returns false right after the tables were listed.
    */
-  async run(isEnough: () => boolean): Promise<"paused" | "ended" | "replaced"> {
+  async run(
+    isEnough: () => boolean,
+    areTablesValid: () => boolean = () => true,
+  ): Promise<"paused" | "ended" | "replaced"> {
     const layers = this.#activeLayers;
     try {
-      if (this.#allLayers === null) await this.#open();
+      if (this.#allLayers === null) {
+        const listed = await readLayers(this.#directory);
+        if (!areTablesValid()) return "replaced";
+        await this.#open(listed);
+      }
       for (;;) {
         const [first, second = null] = layers.sort(byKey);
         if (first === undefined) return "ended";
@@ -98,8 +106,7 @@ export class TableScan {
     for (const layer of this.#allLayers ?? []) await layer.close();
   }
 
-  async #open(): Promise<void> {
-    const layers = await readLayers(this.#directory);
+  async #open(layers: readonly Layer[]): Promise<void> {
     this.#allLayers = layers.map((tables) => new LayerReader(tables, this.#from));
     for (const layer of this.#allLayers)
       if (await this.#advanceInRange(layer)) this.#activeLayers.push(layer);

@@ -1,5 +1,5 @@
 /**
- * The iterator with which a compaction of old revisions reads a range of records. It reads LevelDB's table files directly, which
+ * The iterator with which compactions, snapshots, and hashes read many revisions. It reads LevelDB's table files directly, which
  * is faster than LevelDB's own iterator. The newest records are not in a table yet, so LevelDB's iterator continues after the
  * last key of the tables. That misses no record only if the records of the range were written in the order of their keys.
  */
@@ -11,6 +11,7 @@ export class TableRows implements BackendIterator {
   readonly #directory: string;
   readonly #end: Uint8Array;
   readonly #iterate: (from: Uint8Array) => BackendIterator;
+  readonly #areTablesValid: () => boolean;
   #scan: TableScan;
   /** The iterator of LevelDB, which takes over when the scan of the tables has ended. */
   #levelIterator: BackendIterator | null = null;
@@ -18,13 +19,18 @@ export class TableRows implements BackendIterator {
   #batch: BackendRow[] = [];
   #batchBytes = 0;
 
-  /** `iterate` reads the records after the tables' last one through LevelDB. */
+  /**
+   * `iterate` reads the records after the tables' last one through LevelDB. It also takes over if `areTablesValid` returns false
+   * once a scan has listed the tables.
+   */
   constructor(
     directory: string,
     from: Uint8Array,
     end: Uint8Array,
     iterate: (from: Uint8Array) => BackendIterator,
+    areTablesValid: () => boolean = () => true,
   ) {
+    this.#areTablesValid = areTablesValid;
     this.#directory = directory;
     this.#end = end;
     this.#iterate = iterate;
@@ -37,7 +43,9 @@ export class TableRows implements BackendIterator {
     const isEnough = (): boolean => rows.length >= rowsMax || this.#batchBytes >= bytesMax;
     while (this.#levelIterator === null && rows.length === 0) {
       const scan = this.#scan;
-      const outcome = await withStorageErrors("read the store", async () => scan.run(isEnough));
+      const outcome = await withStorageErrors("read the store", async () =>
+        scan.run(isEnough, this.#areTablesValid),
+      );
       // The scan pauses when the batch is full, and the next call continues it.
       if (outcome === "paused") break;
       await scan.close();

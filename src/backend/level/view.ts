@@ -3,12 +3,17 @@
  * (`write-gate.ts`). After that it reads from cursors, which are iterators that were opened just before the release and still see
  * the same data.
  */
+import { compareBytes } from "../../base/bytes.ts";
 import type { BackendIterator, BackendRow, IterateOptions, RecordsView } from "../backend.ts";
+import { Bucket } from "../buckets.ts";
 import { Cursors } from "./cursors.ts";
 import { withStorageErrors } from "./errors.ts";
 import { type Level, ROW_BYTES_DEFAULT, type RowSource, Snapshot } from "./snapshot.ts";
 import { TableRows } from "./table-rows.ts";
 import type { WriteGate } from "./write-gate.ts";
+
+/** The revisions are the first bucket, and the only one that is written in the order of its keys. */
+const END_OF_REVISIONS: Uint8Array = Uint8Array.of(Bucket.keys + 1);
 
 export class LevelView implements RecordsView {
   readonly #level: Level;
@@ -35,8 +40,7 @@ export class LevelView implements RecordsView {
   }
 
   iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
-    if (options.fromTables !== true)
-      return new LevelIterator((this.#cursors ?? this.#snapshot).iterator(from, end, options));
+    if (options.fromTables !== true) return this.#iterateIsolated(from, end, options);
     // A compaction sets `fromTables` to read the table files directly, which is faster. It gives up isolation, and deletes
     // records while it reads. So the view opens no cursors, which would keep on disk every table that LevelDB replaces.
     this.#isIsolated = false;
@@ -47,6 +51,23 @@ export class LevelView implements RecordsView {
     return new TableRows(this.#tableDirectory, from, end, (restFrom) =>
       this.#iterateCurrent(restFrom, end, options),
     );
+  }
+
+  #iterateIsolated(
+    from: Uint8Array,
+    end: Uint8Array | null,
+    options: IterateOptions,
+  ): BackendIterator {
+    const iterate = (restFrom: Uint8Array): BackendIterator =>
+      new LevelIterator((this.#cursors ?? this.#snapshot).iterator(restFrom, end, options));
+    const hasRevisions = compareBytes(from, END_OF_REVISIONS) < 0;
+    if (options.isLong !== true || !hasRevisions || this.#tableDirectory === null)
+      return iterate(from);
+    const tablesEnd =
+      end !== null && compareBytes(end, END_OF_REVISIONS) < 0 ? end : END_OF_REVISIONS;
+    // The gate has the snapshot released before a newer write can reach a table. Until then, the tables are a part of the view.
+    const areTablesValid = (): boolean => this.#cursors === null;
+    return new TableRows(this.#tableDirectory, from, tablesEnd, iterate, areTablesValid);
   }
 
   /** Iterates over the data as they are now, instead of as they were when the view was taken. */

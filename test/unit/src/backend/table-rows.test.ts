@@ -1,16 +1,19 @@
 // @slow
-/** Revisions that are read from LevelDB's tables while the store is in use, as a compaction reads them. */
+/** Revisions that are read from LevelDB's tables while the store is in use, as compactions and snapshots read them. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "node:test";
+import * as fc from "fast-check";
 
 import type { BackendIterator } from "../../../../src/backend/backend.ts";
+import { Bucket } from "../../../../src/backend/buckets.ts";
 import { LevelBackend } from "../../../../src/backend/level.ts";
 import { TableRows } from "../../../../src/backend/level/table-rows.ts";
 import { recordKeyOf } from "../../../../src/mvcc/hash.ts";
 import { readU64 } from "../../../../src/base/big-endian.ts";
+import { runs } from "../../../support/runs.ts";
 
 let directory: string;
 let level: LevelBackend;
@@ -89,5 +92,52 @@ describe("revisions from the tables", () => {
       await level.compact(recordKeyOf(0), null);
     });
     assert.deepEqual(mains, span(1, 12_001));
+  });
+});
+
+describe("a long read of a view", () => {
+  const LEASE_KEY = Uint8Array.of(Bucket.lease, 1);
+  const steps = fc.array(fc.constantFrom("put", "put", "remove", "flush", "flush", "merge"), {
+    maxLength: 5,
+  });
+
+  it("has the rows of the view's moment, whatever is written before it begins and while it runs", async () => {
+    let [oldest, next] = [1, 1];
+    const take = async (chosen: readonly string[]): Promise<void> => {
+      for (const step of chosen) {
+        if (step === "put") {
+          await put(span(next, (next += 40)));
+          await level.commit([{ type: "put", key: LEASE_KEY, value: valueOf(next) }]);
+        }
+        if (step === "remove") await remove(span(oldest, (oldest = Math.min(next, oldest + 70))));
+        if (step === "flush") await level.flush();
+        if (step === "merge") await level.compact(recordKeyOf(0), null);
+      }
+    };
+    await take(["put"]);
+    const early = fc.oneof(fc.constant([]), steps);
+    await fc.assert(
+      fc.asyncProperty(steps, early, steps, async (beforeView, beforeRead, duringRead) => {
+        await take(beforeView);
+        const expected = [
+          ...span(oldest, next).map((main) => Buffer.concat([recordKeyOf(main), valueOf(main)])),
+          Buffer.concat([LEASE_KEY, valueOf(next)]),
+        ];
+        const view = level.view();
+        await take(beforeRead);
+        const rows = view.iterate(new Uint8Array(), null, { isLong: true });
+        const found = [...(await rows.next(10))];
+        await take(duringRead);
+        for (let part = await rows.next(50); part.length > 0; part = await rows.next(50))
+          found.push(...part);
+        await rows.close();
+        await view.close();
+        assert.deepEqual(
+          found.map((row) => Buffer.concat(row)),
+          expected,
+        );
+      }),
+      runs(40),
+    );
   });
 });
