@@ -20,13 +20,13 @@ import { STATE_KEY, totalsOf } from "../backend/state.ts";
 import { countRow } from "../backend/values/summary.ts";
 import { unreachable } from "../base/assert.ts";
 import { equalBytes } from "../base/bytes.ts";
-import type { BoltRow } from "./bbolt/reader.ts";
+import type { BoltRow } from "./bbolt/pages.ts";
 import type { BucketPlan } from "./bbolt/writer.ts";
 import { decodeLease } from "../lease/lease-record.ts";
 import type { Member } from "../state-machine/members.ts";
 import type { UnreadRecord } from "../mvcc/change.ts";
 import { readU64 } from "../base/big-endian.ts";
-import { readRevisionKey } from "../mvcc/revision.ts";
+import { mainOfRecordKey, subOfRecordKey } from "../mvcc/revision.ts";
 import {
   ClusterKey,
   ETCD_REVISION_BYTES_MAX,
@@ -130,7 +130,7 @@ export class EtcdExport {
    */
   async *unreadRows(
     name: EtcdBucket,
-  ): AsyncGenerator<readonly (readonly [key: Buffer, value: Buffer | UnreadRecord])[]> {
+  ): AsyncGenerator<readonly (readonly [key: Buffer, value: Uint8Array | UnreadRecord])[]> {
     if (name !== EtcdBucket.key) return yield* this.rows(name);
     yield* checkedRows(this.#sealed, Bucket.keys, "summaries", checkAndConvertRevision);
   }
@@ -211,17 +211,13 @@ function checkAndConvertRevision(
   recordKey: Uint8Array,
   value: Uint8Array,
   counted: BucketTotals,
-): readonly [key: Buffer, value: Buffer | UnreadRecord] {
-  const key = recordKey.subarray(1);
+): readonly [key: Buffer, value: Uint8Array | UnreadRecord] {
+  const key = toEtcdRevision(recordKey, 1);
   const summary = countRow(counted, recordKey, value);
   // If `value` is not a summary, it is the whole record, and only its CRC has to be cut off.
-  if (summary === null)
-    return [
-      toEtcdRevision(key),
-      Buffer.from(value.buffer, value.byteOffset, value.length - CRC_BYTES),
-    ];
-  const { main, sub } = readRevisionKey(key);
-  return [toEtcdRevision(key), { main, sub, length: summary.size }];
+  if (summary === null) return [key, value.subarray(0, value.length - CRC_BYTES)];
+  const [main, sub] = [mainOfRecordKey(recordKey), subOfRecordKey(recordKey)];
+  return [key, { main, sub, length: summary.size }];
 }
 
 function downgradeValue(payload: Uint8Array): Buffer {
@@ -249,8 +245,8 @@ async function* checkedRows<Row>(
   convert: (recordKey: Uint8Array, value: Uint8Array, counted: BucketTotals) => Row,
 ): AsyncGenerator<readonly Row[]> {
   const counted = new BucketTotals();
-  const summaries = form === "summaries";
-  const iterator = view.iterate(Uint8Array.of(bucket), Uint8Array.of(bucket + 1), { summaries });
+  const options = { summaries: form === "summaries", isLong: true };
+  const iterator = view.iterate(Uint8Array.of(bucket), Uint8Array.of(bucket + 1), options);
   try {
     for (;;) {
       const part = await iterator.next(ROWS_MAX, BYTES_MAX);

@@ -12,14 +12,14 @@ import { Bucket } from "../backend/buckets.ts";
 import { toRecordKey } from "../backend/record.ts";
 import { unreachable } from "../base/assert.ts";
 import { QuorateError } from "../base/errors.ts";
-import { BoltFile, type BoltScan, type BoltRow } from "./bbolt/reader.ts";
-import type { ByteSource } from "./bbolt/pages.ts";
+import { BoltFile, type BoltScan } from "./bbolt/reader.ts";
+import type { BoltLeaf, BoltRow, ByteSource } from "./bbolt/pages.ts";
 import { encodeLease } from "../lease/lease-record.ts";
 import { alarmKey } from "../state-machine/alarms.ts";
 import { RecordReader } from "../mvcc/record.ts";
 import { readU64 } from "../base/big-endian.ts";
-import { readRevisionKey } from "../mvcc/revision.ts";
-import { ClusterKey, ETCD_BUCKETS, EtcdBucket, fromEtcdRevision, MetaKey } from "./layout.ts";
+import { isTombstoneKey, mainOfRecordKey } from "../mvcc/revision.ts";
+import { ClusterKey, ETCD_BUCKETS, EtcdBucket, MetaKey, recordKeyOfRevision } from "./layout.ts";
 
 /** The key with the bucket's prefix, and the payload without CRC. */
 export interface ImportedRecord {
@@ -45,7 +45,7 @@ export interface EtcdFacts {
 /** Receives the unchanged rows of each bucket, in the order of the file, to compute checksums. */
 export interface RowVisitor {
   onBucket(name: string): void;
-  onRow(key: Uint8Array, value: Uint8Array): void;
+  onLeaf(leaf: BoltLeaf): void;
 }
 
 /** The newest etcd version whose files can be read. */
@@ -73,7 +73,7 @@ export class EtcdFile {
   async rows(bucket: EtcdBucket): Promise<readonly BoltRow[]> {
     const scan = await this.#file.scan();
     const all: BoltRow[] = [];
-    for await (const rows of scan.rows(bucket)) all.push(...rows);
+    for await (const leaf of scan.leaves(bucket)) all.push(...leaf.rows());
     return all;
   }
 
@@ -118,14 +118,9 @@ export class EtcdReading {
     for (const bucket of ETCD_BUCKETS) {
       if (!this.#scan.buckets.includes(bucket)) continue;
       visit?.onBucket(bucket);
-      for await (const rows of this.#scan.rows(bucket)) {
-        if (visit !== null) for (const [key, value] of rows) visit.onRow(key, value);
-        const records: ImportedRecord[] = [];
-        for (const row of rows) {
-          const record = this.#toRecord(bucket, row);
-          if (record !== null) records.push(record);
-        }
-        yield records;
+      for await (const leaf of this.#scan.leaves(bucket)) {
+        visit?.onLeaf(leaf);
+        yield this.#recordsOf(bucket, leaf);
       }
     }
     await this.#scan.finish();
@@ -148,46 +143,62 @@ export class EtcdReading {
     };
   }
 
-  /** Returns the record for a row, or null if a member does not keep the row. */
-  #toRecord(bucket: EtcdBucket, [key, value]: BoltRow): ImportedRecord | null {
+  #recordsOf(bucket: EtcdBucket, leaf: BoltLeaf): ImportedRecord[] {
+    const records: ImportedRecord[] = [];
+    let at = 0;
     try {
-      switch (bucket) {
-        case EtcdBucket.key:
-          return this.#revisionRecord(key, value);
-        case EtcdBucket.meta:
-          return this.#metaRecord(key, value);
-        case EtcdBucket.lease:
-          return leaseRecord(key, value);
-        case EtcdBucket.alarm:
-          return alarmRecord(key);
-        case EtcdBucket.auth:
-          return { recordKey: toRecordKey(Bucket.auth, key), payload: value };
-        case EtcdBucket.users:
-          decodeUser(value); // throws if the user is damaged
-          return { recordKey: toRecordKey(Bucket.users, key), payload: value };
-        case EtcdBucket.roles:
-          return { recordKey: toRecordKey(Bucket.roles, key), payload: importedRole(value) };
-        case EtcdBucket.cluster:
-          if (key.toString("latin1") === ClusterKey.version)
-            this.#clusterVersion = value.toString();
-          return null;
-        case EtcdBucket.members:
-        case EtcdBucket.membersRemoved:
-          return null;
-        default:
-          return unreachable(bucket);
+      for (; at < leaf.count; at++) {
+        const record =
+          bucket === EtcdBucket.key
+            ? this.#revisionRecord(leaf, at)
+            : this.#otherRecord(bucket, leaf.key(at), leaf.value(at));
+        if (record !== null) records.push(record);
       }
     } catch (error) {
       // A "configuration" error says that the database is too new or its revision too high, but it is not damaged.
       if (error instanceof QuorateError && error.code === "configuration") throw error;
-      throw new QuorateError("corruption", describeInvalid(bucket, key), error);
+      throw new QuorateError("corruption", describeInvalid(bucket, leaf.key(at)), error);
+    }
+    return records;
+  }
+
+  /** Returns the record for a row, or null if a member does not keep the row. */
+  #otherRecord(
+    bucket: Exclude<EtcdBucket, "key">,
+    key: Buffer,
+    value: Buffer,
+  ): ImportedRecord | null {
+    switch (bucket) {
+      case EtcdBucket.meta:
+        return this.#metaRecord(key, value);
+      case EtcdBucket.lease:
+        return leaseRecord(key, value);
+      case EtcdBucket.alarm:
+        return alarmRecord(key);
+      case EtcdBucket.auth:
+        return { recordKey: toRecordKey(Bucket.auth, key), payload: value };
+      case EtcdBucket.users:
+        decodeUser(value); // throws if the user is damaged
+        return { recordKey: toRecordKey(Bucket.users, key), payload: value };
+      case EtcdBucket.roles:
+        return { recordKey: toRecordKey(Bucket.roles, key), payload: importedRole(value) };
+      case EtcdBucket.cluster:
+        if (key.toString("latin1") === ClusterKey.version) this.#clusterVersion = value.toString();
+        return null;
+      case EtcdBucket.members:
+      case EtcdBucket.membersRemoved:
+        return null;
+      default:
+        return unreachable(bucket);
     }
   }
 
-  #revisionRecord(key: Buffer, value: Buffer): ImportedRecord {
-    const revisionKey = fromEtcdRevision(key);
-    if (revisionKey === null) throw new Error("no revision");
-    const { main, tombstone } = readRevisionKey(revisionKey);
+  #revisionRecord(leaf: BoltLeaf, at: number): ImportedRecord {
+    const recordKey = recordKeyOfRevision(leaf.page, leaf.keyFrom(at), leaf.keyEnd(at));
+    if (recordKey === null) throw new Error("no revision");
+    const main = mainOfRecordKey(recordKey);
+    const tombstone = isTombstoneKey(recordKey);
+    const value = leaf.value(at);
     const reader = this.#recordReader;
     reader.read(value);
     const hasOnlyKey = reader.keyEnd === value.length && value.length > 0;
@@ -197,7 +208,7 @@ export class EtcdReading {
     if (!isValid) throw new Error("no version of a key at this revision");
     reader.lease(value); // throws if the lease ID is damaged
     this.#revision = main;
-    return { recordKey: toRecordKey(Bucket.keys, revisionKey), payload: value };
+    return { recordKey, payload: value };
   }
 
   /**
@@ -213,12 +224,11 @@ export class EtcdReading {
     if (name === MetaKey.consistentIndex) this.#index = readSafeInteger(value);
     if (name === MetaKey.term) this.#term = readSafeInteger(value);
     if (name !== MetaKey.scheduled && name !== MetaKey.finished) return null;
-    const revisionKey = fromEtcdRevision(value);
-    if (revisionKey === null) throw new Error("no revision");
-    const { main } = readRevisionKey(revisionKey);
-    if (name === MetaKey.scheduled) this.#compactRevision = main;
-    // A member stores only the main revision, which is the first eight bytes.
-    const mainBytes = revisionKey.subarray(0, 8);
+    const revision = recordKeyOfRevision(value);
+    if (revision === null) throw new Error("no revision");
+    if (name === MetaKey.scheduled) this.#compactRevision = mainOfRecordKey(revision);
+    // A member stores only the main revision, which is the eight bytes after the bucket.
+    const mainBytes = revision.subarray(1, 9);
     return { recordKey: toRecordKey(Bucket.meta, key), payload: mainBytes };
   }
 }

@@ -17,6 +17,7 @@
  * cluster          clusterVersion: text | downgrade: JSON
  * ```
  */
+import { Bucket } from "../backend/buckets.ts";
 import { readU64 } from "../base/big-endian.ts";
 import { QuorateError } from "../base/errors.ts";
 import { REVISION_KEY_BYTES, writeRevisionKey } from "../mvcc/revision.ts";
@@ -62,12 +63,13 @@ const TOMBSTONE_SUFFIX = 0x74;
 /** Size of a revision with the suffix of a tombstone. */
 export const ETCD_REVISION_BYTES_MAX: number = ETCD_REVISION_BYTES + 1;
 
-/** Converts the store's revision key (16 or 17 bytes) to etcd's. */
-export function toEtcdRevision(revisionKey: Uint8Array): Buffer {
-  const bytes = Buffer.allocUnsafe(revisionKey.length + 1);
-  bytes.set(revisionKey.subarray(0, MAIN_BYTES), 0);
+/** Converts the store's revision key (16 or 17 bytes), which begins at the offset `from`, to etcd's. */
+export function toEtcdRevision(revisionKey: Uint8Array, from = 0): Buffer {
+  const length = revisionKey.length - from;
+  const bytes = Buffer.allocUnsafe(length + 1);
+  for (let at = 0; at < length; at++)
+    bytes[at < MAIN_BYTES ? at : at + 1] = revisionKey[from + at] as number;
   bytes[MAIN_BYTES] = SEPARATOR;
-  bytes.set(revisionKey.subarray(MAIN_BYTES), MAIN_BYTES + 1);
   return bytes;
 }
 
@@ -79,20 +81,25 @@ export function etcdRevisionOf(main: number): Buffer {
 }
 
 /**
- * Converts etcd's revision key to the store's. Null if it is invalid. Throws "configuration" if the revision is valid in etcd,
- * but exceeds the safe integers.
+ * Converts etcd's revision key in the bytes [from, end) to the key of its record in the store, which begins with the bucket. Null
+ * if it is invalid. Throws "configuration" if the revision is valid in etcd, but exceeds the safe integers.
  */
-export function fromEtcdRevision(bytes: Uint8Array): Buffer | null {
-  const { length } = bytes;
-  const tombstone = length === ETCD_REVISION_BYTES_MAX && bytes[length - 1] === TOMBSTONE_SUFFIX;
+export function recordKeyOfRevision(
+  bytes: Uint8Array,
+  from = 0,
+  end: number = bytes.length,
+): Buffer | null {
+  const length = end - from;
+  const tombstone = length === ETCD_REVISION_BYTES_MAX && bytes[end - 1] === TOMBSTONE_SUFFIX;
   if (length !== ETCD_REVISION_BYTES && !tombstone) return null;
-  if (bytes[MAIN_BYTES] !== SEPARATOR) return null;
-  const key = Buffer.allocUnsafe(length - 1);
-  key.set(bytes.subarray(0, MAIN_BYTES), 0);
-  key.set(bytes.subarray(MAIN_BYTES + 1), MAIN_BYTES);
-  if (!Number.isSafeInteger(readU64(key, 8))) return null;
-  if (Number.isSafeInteger(readU64(key, 0))) return key;
-  const main = key.readBigInt64BE(0);
+  if (bytes[from + MAIN_BYTES] !== SEPARATOR) return null;
+  const key = Buffer.allocUnsafe(length);
+  key[0] = Bucket.keys;
+  for (let at = 1; at < length; at++)
+    key[at] = bytes[from + (at <= MAIN_BYTES ? at - 1 : at)] as number;
+  if (!Number.isSafeInteger(readU64(key, 1 + MAIN_BYTES))) return null;
+  if (Number.isSafeInteger(readU64(key, 1))) return key;
+  const main = key.readBigInt64BE(1);
   if (main < 0n) return null;
   throw new QuorateError(
     "configuration",

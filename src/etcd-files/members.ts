@@ -7,7 +7,7 @@
  */
 import { MembershipChangeKind, storedMember } from "../api/gen/command.ts";
 import { QuorateError } from "../base/errors.ts";
-import type { BoltRow } from "./bbolt/reader.ts";
+import type { BoltRow } from "./bbolt/pages.ts";
 import { type Member, Members } from "../state-machine/members.ts";
 import { Fields } from "./fields.ts";
 import type { V2Store } from "./snap-file.ts";

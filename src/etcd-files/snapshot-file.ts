@@ -53,19 +53,16 @@ export class SnapshotFile {
    * Resolves with the SHA-256 of the database. `policy` says how to treat the checksum at the end of the file. Rejects with
    * "corruption" if that checksum differs and is not `ignored`, and with "configuration" if it is missing but `required`.
    */
-  async checkDigest(
-    monitor: ProgressMonitor,
-    policy: "required" | "ifPresent" | "ignored",
-  ): Promise<Buffer> {
-    const isCompared = policy === "required" || (policy === "ifPresent" && this.#hasDigest);
-    const expected = isCompared ? await this.storedDigest() : null;
+  async checkDigest(monitor: ProgressMonitor, policy: "required" | "ignored"): Promise<Buffer> {
+    const expected = policy === "required" ? await this.storedDigest() : null;
     using progress = monitor.begin("comparing the checksum", this.#databaseBytes);
     using source = new HashedSource(this.#handle, this.#databaseBytes);
     return this.#compare(await source.digest((bytes) => progress.add(bytes)), expected);
   }
 
-  /** Like `use`, but also compares the checksum, without reading the file again for that. */
+  /** Like `use`, but also compares the checksum if the file has one, without reading the file again for that. */
   async useChecking<T>(work: (database: EtcdFile) => Promise<T>, signal: AbortSignal): Promise<T> {
+    if (!this.#hasDigest) return await this.use(work);
     const expected = await this.storedDigest();
     using source = new HashedSource(this.#handle, this.#databaseBytes);
     const check = async (): Promise<Buffer> =>

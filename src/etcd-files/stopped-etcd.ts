@@ -11,7 +11,7 @@ import { type FileHandle, open } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { lockDirectory } from "../backend/level.ts";
 import { QuorateError } from "../base/errors.ts";
-import type { BoltRow } from "./bbolt/reader.ts";
+import type { BoltRow } from "./bbolt/pages.ts";
 import type { Members } from "../state-machine/members.ts";
 import { sourceOf } from "./file-bytes.ts";
 import { EtcdFile } from "./import.ts";

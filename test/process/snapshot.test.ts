@@ -46,9 +46,11 @@ async function hashOfFile(file: string): Promise<number> {
       bucket = name;
       crc = crc32c(Buffer.from(name), crc);
     },
-    onRow: (key, value) => {
-      const isLeftOut = bucket === "meta" && unhashed.has(Buffer.from(key).toString());
-      if (!isLeftOut) crc = crc32c(value, crc32c(key, crc));
+    onLeaf: (leaf) => {
+      for (const [key, value] of leaf.rows()) {
+        const isLeftOut = bucket === "meta" && unhashed.has(key.toString());
+        if (!isLeftOut) crc = crc32c(value, crc32c(key, crc));
+      }
     },
   });
   for await (const _ of reading.records());

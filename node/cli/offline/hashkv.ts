@@ -6,12 +6,12 @@ import { FIRST_REVISION } from "../../../src/mvcc/revision.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { openSnapshot } from "../../server/restore/open-snapshot.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import type { EtcdFile } from "../../../src/etcd-files/import.ts";
+import type { EtcdFile, RowVisitor } from "../../../src/etcd-files/import.ts";
 import { readKeyIndex } from "../../../src/etcd-files/key-index.ts";
 import { systemScheduler } from "../../base/runtime/scheduler.ts";
 import { command } from "./command.ts";
 import { hashOfMember } from "./member-hash.ts";
-import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result, monitorOf } from "./output.ts";
+import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result } from "./output.ts";
 
 export const COMMAND = command({
   usage: "[FILE] [--data-dir DIR]",
@@ -68,9 +68,9 @@ export async function hashOfFile(
   if (path === undefined) throw usageError("missing argument: FILE or --data-dir");
   const file = await openSnapshot(path);
   try {
-    await file.checkDigest(monitorOf(io), "ifPresent");
-    return await file.use(
-      async (database) => await hashOfDatabase(database, revision, compactedAt, io),
+    return await file.useChecking(
+      (database) => hashOfDatabase(database, revision, compactedAt, io),
+      io.signal,
     );
   } finally {
     await file.close();
@@ -88,8 +88,11 @@ async function hashOfDatabase(
   io: CommandIo,
 ): Promise<HistoryHash> {
   using progress = new Progress(io, "hashing", 2 * database.bytes);
-  const progressCallbacks = { onBucket() {}, onRow: rowCounter(progress) };
-  const firstPass = await database.read(progressCallbacks);
+  const visitor: RowVisitor = {
+    onBucket() {},
+    onLeaf: ({ content }) => progress.add(content.length),
+  };
+  const firstPass = await database.read(visitor, /* lendsRecords */ true);
   const index = await readKeyIndex(firstPass);
   const stored = firstPass.facts();
   // A flag that is not set is 0.
@@ -112,16 +115,11 @@ async function hashOfDatabase(
     revision,
   );
   const hasher = new HistoryHasher(compactRevision, revision, includesCompacted);
-  const secondPass = await database.read(progressCallbacks);
+  const secondPass = await database.read(visitor, /* lendsRecords */ true);
   for await (const records of secondPass.records()) {
     for (const { recordKey, payload } of records) {
       if (recordKey[0] === Bucket.keys) hasher.add(recordKey.subarray(1), payload);
     }
   }
   return hasher.finish();
-}
-
-/** Returns a callback that adds the size of each row that is read to the progress. */
-function rowCounter(progress: Progress): (key: Uint8Array, value: Uint8Array) => void {
-  return (key, value) => progress.add(key.length + value.length);
 }

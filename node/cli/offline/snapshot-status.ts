@@ -6,7 +6,7 @@ import type { CommandIo } from "../base/command-io.ts";
 import { readKeyIndex } from "../../../src/etcd-files/key-index.ts";
 import { command } from "./command.ts";
 import { sizeText } from "../base/size-text.ts";
-import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result, monitorOf } from "./output.ts";
+import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result } from "./output.ts";
 
 export const COMMAND = command({
   usage: "FILE",
@@ -21,8 +21,6 @@ export const COMMAND = command({
 export async function statusOf(path: string, io: CommandIo): Promise<Result> {
   const file = await openSnapshot(path);
   try {
-    // A database that was copied from a data directory has no checksum at its end.
-    await file.checkDigest(monitorOf(io), "ifPresent");
     const { hash, keys, revision, version } = await examine(file, io);
     const totalSize = file.database.bytes;
     return {
@@ -44,19 +42,22 @@ interface Summary {
 }
 
 async function examine(file: SnapshotFile, io: CommandIo): Promise<Summary> {
-  return await file.use(async (database) => {
+  return await file.useChecking(async (database) => {
     let hash = 0;
     using progress = new Progress(io, "reading", database.bytes);
-    const reading = await database.read({
-      onBucket: (name) => (hash = crc32c(Buffer.from(name), hash)),
-      onRow: (key, value) => {
-        hash = crc32c(value, crc32c(key, hash));
-        progress.add(key.length + value.length);
+    const reading = await database.read(
+      {
+        onBucket: (name) => (hash = crc32c(Buffer.from(name), hash)),
+        onLeaf: ({ content }) => {
+          hash = crc32c(content, hash);
+          progress.add(content.length);
+        },
       },
-    });
+      /* lendsRecords */ true,
+    );
     // Building the index of keys reads the database to its end, which runs the callbacks above.
     const index = await readKeyIndex(reading);
     const { revision, storageVersion } = reading.facts();
     return { hash, keys: index.liveCount, revision, version: storageVersion };
-  });
+  }, io.signal);
 }

@@ -13,7 +13,7 @@ import { openSnapshot } from "../../server/restore/open-snapshot.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { USAGE_FLAGS, usageOptions, usageText } from "../base/usage-text.ts";
 import { command } from "./command.ts";
-import { Progress, monitorOf } from "./output.ts";
+import { Progress } from "./output.ts";
 
 export const COMMAND = command({
   usage: "FILE [PREFIX]",
@@ -31,8 +31,10 @@ export const COMMAND = command({
     const options = usageOptions(flags, prefix);
     const file = await openSnapshot(path);
     try {
-      await file.checkDigest(monitorOf(io), "ifPresent");
-      const report = await file.use(async (database) => measureUsage(database, options, io));
+      const report = await file.useChecking(
+        (database) => measureUsage(database, options, io),
+        io.signal,
+      );
       const isJson = flags["write-out"] === "json";
       io.stdout.write(
         isJson ? `${JSON.stringify(report)}\n` : usageText(report, columnsOf(io.stdout)),
@@ -50,10 +52,13 @@ async function measureUsage(
   io: CommandIo,
 ): Promise<UsageReport> {
   using progress = new Progress(io, "reading", file.bytes);
-  const contents = await file.read({
-    onBucket: () => {},
-    onRow: (key, value) => progress.add(key.length + value.length),
-  });
+  const contents = await file.read(
+    {
+      onBucket: () => {},
+      onLeaf: ({ content }) => progress.add(content.length),
+    },
+    /* lendsRecords */ true,
+  );
   const index = await readKeyIndex(contents);
   const endOf = (prefix: Key): Key => prefixEnd(prefix) ?? OPEN_END;
   // Unless the options choose a grouping, `usageQuery` may count keys to see whether most of them are Kubernetes objects.

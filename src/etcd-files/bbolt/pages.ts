@@ -20,12 +20,8 @@ export interface ByteSource {
   read(offset: number, length: number, spare?: Buffer): Promise<Buffer>;
 }
 
-export interface LeafElement {
-  readonly isBucket: boolean;
-  /** Views of the page. */
-  readonly key: Buffer;
-  readonly value: Buffer;
-}
+/** A key with its value. The caller may keep these bytes, unless the scan lends its rows. */
+export type BoltRow = readonly [key: Buffer, value: Buffer];
 
 export interface BranchElement {
   readonly key: Buffer;
@@ -115,28 +111,82 @@ export class PageReader {
   }
 }
 
-/**
- * The elements of a leaf. Each has four 32-bit numbers: flags, the key's distance from the element, the key's size, and the
- * value's size. The value follows the key. Throws QuorateError "corruption".
- */
-export function leafElements({ id, count }: PageHeader, page: Buffer): LeafElement[] {
-  checkRoom(id, count, page);
-  const elements: LeafElement[] = [];
-  let previousEnd = PAGE_HEAD_BYTES + count * ELEMENT_BYTES;
-  for (let index = 0, at = PAGE_HEAD_BYTES; index < count; index++, at += ELEMENT_BYTES) {
-    const flags = page.readUInt32LE(at);
-    if (flags > BUCKET_FLAG)
-      throw damaged(`page ${id} has an element of the unknown type ${flags}`);
-    const keyAt = at + page.readUInt32LE(at + 4);
-    const valueAt = keyAt + page.readUInt32LE(at + 8);
-    const end = valueAt + page.readUInt32LE(at + 12);
-    checkBounds(id, previousEnd, keyAt, end, page);
-    previousEnd = end;
-    const key = page.subarray(keyAt, valueAt);
-    if (key.length === 0) throw damaged(`page ${id} has an empty key`);
-    elements.push({ isBucket: flags === BUCKET_FLAG, key, value: page.subarray(valueAt, end) });
+/** The rows of a leaf, without an object for each. A row is identified by `at`, its number in the leaf. */
+export class BoltLeaf {
+  readonly page: Buffer;
+  readonly count: number;
+  /** The rows whose values are buckets. */
+  readonly buckets: number[] = [];
+  /** The offset of each key and each value, and then of their end. */
+  readonly #offsets: number[] = [];
+
+  /**
+   * Each element of the page has four 32-bit numbers: flags, the key's distance from the element, the key's size, and the value's
+   * size. The value follows the key. Throws QuorateError "corruption".
+   */
+  constructor({ id, count }: PageHeader, page: Buffer) {
+    checkRoom(id, count, page);
+    const numbers = new DataView(page.buffer, page.byteOffset, page.length);
+    let previousEnd = PAGE_HEAD_BYTES + count * ELEMENT_BYTES;
+    for (let index = 0, at = PAGE_HEAD_BYTES; index < count; index++, at += ELEMENT_BYTES) {
+      const flags = numbers.getUint32(at, true);
+      if (flags > BUCKET_FLAG)
+        throw damaged(`page ${id} has an element of the unknown type ${flags}`);
+      const keyAt = at + numbers.getUint32(at + 4, true);
+      const valueAt = keyAt + numbers.getUint32(at + 8, true);
+      const end = valueAt + numbers.getUint32(at + 12, true);
+      checkBounds(id, previousEnd, keyAt, end, page);
+      previousEnd = end;
+      if (valueAt === keyAt) throw damaged(`page ${id} has an empty key`);
+      if (flags === BUCKET_FLAG) this.buckets.push(index);
+      this.#offsets.push(keyAt, valueAt);
+    }
+    this.#offsets.push(previousEnd);
+    this.page = page;
+    this.count = count;
   }
-  return elements;
+
+  /** All keys and values, in the order of the rows and without gaps. */
+  get content(): Buffer {
+    return this.page.subarray(this.keyFrom(0), this.keyFrom(this.count));
+  }
+
+  /** Whether each key is above the one before it. */
+  get isInOrder(): boolean {
+    for (let at = 1; at < this.count; at++) if (!this.#isAbovePrevious(at)) return false;
+    return true;
+  }
+
+  /** The offset of a key in `page`. */
+  keyFrom(at: number): number {
+    return this.#offsets[2 * at] as number;
+  }
+
+  keyEnd(at: number): number {
+    return this.#offsets[2 * at + 1] as number;
+  }
+
+  key(at: number): Buffer {
+    return this.page.subarray(this.keyFrom(at), this.keyEnd(at));
+  }
+
+  value(at: number): Buffer {
+    return this.page.subarray(this.keyEnd(at), this.keyFrom(at + 1));
+  }
+
+  rows(): BoltRow[] {
+    return Array.from({ length: this.count }, (_, at) => [this.key(at), this.value(at)]);
+  }
+
+  #isAbovePrevious(at: number): boolean {
+    const { page } = this;
+    const [previousEnd, end] = [this.keyEnd(at - 1), this.keyEnd(at)];
+    let [previous, own] = [this.keyFrom(at - 1), this.keyFrom(at)];
+    for (; previous < previousEnd && own < end; previous++, own++) {
+      if (page[previous] !== page[own]) return (page[previous] as number) < (page[own] as number);
+    }
+    return own < end;
+  }
 }
 
 /**

@@ -14,11 +14,10 @@ import {
   readU64,
 } from "./format.ts";
 import {
+  BoltLeaf,
   branchElements,
   type ByteSource,
   freePages,
-  type LeafElement,
-  leafElements,
   TREE_PAGE_FLAGS,
   PageReader,
 } from "./pages.ts";
@@ -28,9 +27,6 @@ import { QuorateError } from "../../base/errors.ts";
 const META_READ_BYTES = 80;
 /** Deeper than the tree of any file that fits on a disk. */
 const DEPTH_MAX = 64;
-
-/** A key with its value. The caller may keep these bytes, unless the scan lends its rows. */
-export type BoltRow = readonly [key: Buffer, value: Buffer];
 
 interface BucketRoot {
   /** The bucket's root page, or 0 if its only leaf is stored in `inline`. */
@@ -77,7 +73,7 @@ export class BoltFile {
   }
 }
 
-/** Reads the whole file once: call `rows` for each bucket, then `finish`. Damage is thrown as "corruption". */
+/** Reads the whole file once: call `leaves` for each bucket, then `finish`. Damage is thrown as "corruption". */
 export class BoltScan {
   readonly #reader: PageReader;
   readonly #meta: Meta;
@@ -90,9 +86,9 @@ export class BoltScan {
 
   static async begin(reader: PageReader, meta: Meta): Promise<BoltScan> {
     const scan = new BoltScan(reader, meta);
-    for await (const elements of scan.#walk(meta.root)) {
-      for (const { isBucket, key, value } of elements) {
-        if (!isBucket)
+    for await (const leaf of scan.#walk(meta.root)) {
+      for (const [at, [key, value]] of leaf.rows().entries()) {
+        if (leaf.buckets[at] !== at)
           throw damaged(`its root contains '${key.toString()}', which is not a bucket`);
         scan.#buckets.set(key.toString("latin1"), rootOf(key, Buffer.from(value)));
         scan.#unread.add(key.toString("latin1"));
@@ -113,28 +109,24 @@ export class BoltScan {
     return [...this.#buckets.keys()];
   }
 
-  /**
-   * Returns all rows of a bucket in key order, one leaf at a time; none if the bucket does not exist. Each bucket can be read
-   * once.
-   */
-  async *rows(bucket: string): AsyncGenerator<readonly BoltRow[]> {
+  /** Returns the leaves of a bucket in key order; none if the bucket does not exist. Each bucket can be read once. */
+  async *leaves(bucket: string): AsyncGenerator<BoltLeaf> {
     const root = this.#buckets.get(bucket);
     if (root === undefined) return;
     if (!this.#unread.delete(bucket)) throw new Error("a scan reads a bucket once");
-    const leaves = root.page === 0 ? [inlineElements(root.inline)] : this.#walk(root.page);
-    for await (const elements of leaves) {
-      const nested = elements.find(({ isBucket }) => isBucket);
-      if (nested !== undefined) throw damaged(`bucket '${bucket}' contains another bucket`);
-      yield elements.map(({ key, value }): BoltRow => [key, value]);
+    const leaves = root.page === 0 ? [inlineLeaf(root.inline)] : this.#walk(root.page);
+    for await (const leaf of leaves) {
+      if (leaf.buckets.length > 0) throw damaged(`bucket '${bucket}' contains another bucket`);
+      yield leaf;
     }
   }
 
   /** Reads the other buckets, and checks that each page is either in use or free. */
   async finish(): Promise<void> {
     for (const bucket of this.#unread) {
-      const rows = this.rows(bucket);
+      const leaves = this.leaves(bucket);
       // Reading the rows checks the bucket's pages. The rows themselves are not needed.
-      while ((await rows.next()).done !== true);
+      while ((await leaves.next()).done !== true);
     }
     const { freelist, pageCount } = this.#meta;
     if (freelist === null) return; // all pages that no other page refers to are free
@@ -152,15 +144,13 @@ export class BoltScan {
   }
 
   /** The leaves below a page, in key order. */
-  async *#walk(root: number): AsyncGenerator<readonly LeafElement[]> {
+  async *#walk(root: number): AsyncGenerator<BoltLeaf> {
     const stack: Visit[] = [{ page: root, from: null, end: null, depth: 0 }];
     for (let visit = stack.pop(); visit !== undefined; visit = stack.pop()) {
       const { head, page: bytes } = await this.#reader.read(visit.page, TREE_PAGE_FLAGS);
       this.#markReached(visit.page, head.overflow);
       if (head.flags === PageFlags.leaf) {
-        const elements = leafElements(head, bytes);
-        checkOrder(visit, elements);
-        yield elements;
+        yield checkedLeaf(visit, new BoltLeaf(head, bytes));
         continue;
       }
       if (visit.depth >= DEPTH_MAX) throw damaged("its tree is too deep");
@@ -217,15 +207,25 @@ function rootOf(key: Buffer, value: Buffer): BucketRoot {
   return { page: readU64(value, 0), inline: value.subarray(BUCKET_BYTES) };
 }
 
-function inlineElements(page: Buffer): LeafElement[] {
+function inlineLeaf(page: Buffer): BoltLeaf {
   if (page.length < PAGE_HEAD_BYTES) throw damaged("an inline bucket is too short");
   const head = decodePageHead(page);
   if (head.flags !== PageFlags.leaf || head.overflow !== 0) {
     throw damaged("an inline bucket is not a leaf");
   }
-  const elements = leafElements(head, page);
-  checkOrder({ page: 0, from: null, end: null, depth: 0 }, elements);
-  return elements;
+  return checkedLeaf({ page: 0, from: null, end: null, depth: 0 }, new BoltLeaf(head, page));
+}
+
+function checkedLeaf(visit: Visit, leaf: BoltLeaf): BoltLeaf {
+  if (!leaf.isInOrder) throw outOfOrder(visit);
+  // Only the first and the last key can be outside the range.
+  const outer = [0, leaf.count - 1].slice(0, leaf.count).map((at) => ({ key: leaf.key(at) }));
+  checkOrder(visit, outer);
+  return leaf;
+}
+
+function outOfOrder({ page }: Visit): QuorateError {
+  return damaged(`page ${page} has keys out of order`);
 }
 
 /** Checks that keys ascend and are in the range that the parent has for this page. */
@@ -237,7 +237,7 @@ function checkOrder(visit: Visit, elements: readonly { readonly key: Buffer }[])
       previous === null
         ? visit.from === null || Buffer.compare(visit.from, key) <= 0
         : Buffer.compare(previous, key) < 0;
-    if (!isInOrder) throw damaged(`page ${visit.page} has keys out of order`);
+    if (!isInOrder) throw outOfOrder(visit);
     previous = key;
   }
   if (previous !== null && visit.end !== null && Buffer.compare(previous, visit.end) >= 0) {

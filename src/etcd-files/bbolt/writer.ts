@@ -277,18 +277,20 @@ export class BoltWriter<Late extends LateValue = never> {
     const isRoot = this.#nextPage === this.#rootPage;
     let elementAt = PAGE_HEAD_BYTES;
     let keyAt = elementAt + count * ELEMENT_BYTES;
-    for (const [position, key] of node.keys.entries()) {
+    const numbers = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    for (let position = 0; position < count; position++) {
+      const key = node.keys[position] as Uint8Array;
       const value = node.values[position] ?? 0;
       // A number is the page of a child, so this is an element of a branch.
       if (typeof value === "number") {
-        bytes.writeUInt32LE(keyAt - elementAt, elementAt);
-        bytes.writeUInt32LE(key.length, elementAt + 4);
+        numbers.setUint32(elementAt, keyAt - elementAt, true);
+        numbers.setUint32(elementAt + 4, key.length, true);
         writeU64(bytes, value, elementAt + 8);
       } else {
-        bytes.writeUInt32LE(isRoot ? BUCKET_FLAG : 0, elementAt);
-        bytes.writeUInt32LE(keyAt - elementAt, elementAt + 4);
-        bytes.writeUInt32LE(key.length, elementAt + 8);
-        bytes.writeUInt32LE(value.length, elementAt + 12);
+        numbers.setUint32(elementAt, isRoot ? BUCKET_FLAG : 0, true);
+        numbers.setUint32(elementAt + 4, keyAt - elementAt, true);
+        numbers.setUint32(elementAt + 8, key.length, true);
+        numbers.setUint32(elementAt + 12, value.length, true);
         if (value instanceof Uint8Array) bytes.set(value, keyAt + key.length);
         else this.#gaps.push({ value, at: nodeAt + keyAt + key.length });
       }

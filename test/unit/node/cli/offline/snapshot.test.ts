@@ -24,6 +24,7 @@ import {
   scratch,
   withDigest,
 } from "../../../../support/fixtures/offline.ts";
+import { MachineFixture } from "../../../../support/fixtures/state-machine.ts";
 import { append, openOn, run } from "../../../../model/simulation/wal-harness.ts";
 
 const example = await exampleMachine();
@@ -291,6 +292,19 @@ describe("quorate snapshot restore rejects, and writes nothing", () => {
       assert.equal(existsSync(at.dataDir), false);
     });
   }
+
+  it("a second delete of a key, also by the commands that only read", async () => {
+    const fixture = await MachineFixture.open();
+    for (const key of ["twice-a", "twice-b"]) fixture.put(key);
+    for (const key of ["twice-a", "twice-b"]) fixture.deleteRange(key);
+    const bytes = await databaseOf(fixture);
+    bytes.write("twice-a", bytes.lastIndexOf("twice-b"));
+    using at = place(withDigest(bytes));
+    assert.match((await restore(at)).stderr, /it deletes a key that does not exist/);
+    assert.equal(existsSync(at.dataDir), false);
+    for (const words of [["snapshot", "status"], ["snapshot", "usage"], ["hashkv"]])
+      assert.match((await command([...words, at.file])).stderr, /revision 5 deletes a deleted key/);
+  });
 
   it("a directory that holds something, which is left as it is", async () => {
     using at = place(withDigest(database));
