@@ -40,6 +40,8 @@ interface Declaration<OwnFlags extends FlagTable, Usage extends string, Args> ex
   readonly bytesFrom?: number;
   /** Set if `run` checks the number of arguments, because it has messages of its own, or takes a program with its arguments. */
   readonly countsArguments?: true;
+  /** The lowest exit code of any error, for a command whose lower codes are results. */
+  readonly errorCodeMin?: number;
   /** Runs the command, and resolves with the exit code. No result means 0. */
   readonly run: (ctl: Context<OwnFlags>, args: Args) => Promise<number | void> | void;
 }

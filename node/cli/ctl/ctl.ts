@@ -94,7 +94,10 @@ export async function runTool(tool: Tool, args: readonly string[], io: CommandIo
     if (io.signal.aborted && atSignal !== "completes") return ENDED_BY_SIGNAL;
     const message = messageOf(thrown);
     if (message !== "") io.stderr.write(`Error: ${message}\n`);
-    return exitCodeOf(thrown);
+    // After an unknown flag, the command's name may have been taken for that flag's value.
+    const meant =
+      findCommand(tool, args).command ?? tool.commands.find(({ words }) => args.includes(words));
+    return Math.max(exitCodeOf(thrown), meant?.errorCodeMin ?? 0);
   } finally {
     context?.close();
   }
