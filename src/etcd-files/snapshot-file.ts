@@ -109,7 +109,7 @@ export class SnapshotFile {
   }
 }
 
-function withPathInMessage(path: string, error: unknown): unknown {
+export function withPathInMessage(path: string, error: unknown): unknown {
   if (!(error instanceof QuorateError) || error.message.startsWith(path)) return error;
   return new QuorateError(error.code, `${path}: ${error.message}`, error);
 }

@@ -2,9 +2,10 @@
 /** Commands that build a store name the disk that is too small for it, in one line. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
+import { gzipSync } from "node:zlib";
 import { commandOf } from "../support/cluster.ts";
 import { fillDisk } from "../support/faults.ts";
 import { clientOf } from "../support/following.ts";
@@ -43,6 +44,15 @@ it("snapshot restore, snapshot extract, and revert name the full disk", async (c
     await context.test("of the temporary folder", () =>
       assertNames(disk.path, ["snapshot", "extract", file], { TMPDIR: disk.path }),
     );
+    await context.test("of the folder in which a snapshot is decompressed", async () => {
+      writeFileSync(`${file}.gz`, gzipSync(readFileSync(file), { level: 1 }));
+      const { code, stderr } = await quorate(["hashkv", `${file}.gz`], { TMPDIR: disk.path });
+      assert.match(
+        stderr,
+        new RegExp(`TMPDIR.: no space is left on the disk of ${disk.path}.*\n$`),
+      );
+      assert.equal(code, 1);
+    });
     assert.deepEqual(readdirSync(disk.path), []);
 
     await context.test("at each size up to the one that suffices", async () => {

@@ -11,10 +11,11 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
+import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { openSnapshot } from "../../node/server/restore/open-snapshot.ts";
+import { SnapshotFile } from "../../src/etcd-files/snapshot-file.ts";
 import { type Fields, MemberClient, pauseAfterFirst, statusOf } from "../support/client.ts";
 import { Cluster, commandOf, refusingEndpoint, restoreFlags } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
@@ -40,7 +41,7 @@ async function beginSnapshot(client: MemberClient): Promise<{ cancel(): void }> 
 async function hashOfFile(file: string): Promise<number> {
   let [crc, bucket] = [0, ""];
   const unhashed = new Set(["consistent_index", "term", "storageVersion"]);
-  const snapshot = await openSnapshot(file);
+  const snapshot = await SnapshotFile.from(file, await open(file));
   const reading = await snapshot.database.read({
     onBucket: (name) => {
       bucket = name;

@@ -11,7 +11,7 @@ import { readKeyIndex } from "../../../src/etcd-files/key-index.ts";
 import { systemScheduler } from "../../base/runtime/scheduler.ts";
 import { command } from "./command.ts";
 import { hashOfMember } from "./member-hash.ts";
-import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result } from "./output.ts";
+import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result, monitorOf } from "./output.ts";
 
 export const COMMAND = command({
   usage: "[FILE] [--data-dir DIR]",
@@ -66,7 +66,7 @@ export async function hashOfFile(
   io: CommandIo,
 ): Promise<HistoryHash> {
   if (path === undefined) throw usageError("missing argument: FILE or --data-dir");
-  const file = await openSnapshot(path);
+  const file = await openSnapshot(path, monitorOf(io));
   try {
     return await file.useChecking(
       (database) => hashOfDatabase(database, revision, compactedAt, io),

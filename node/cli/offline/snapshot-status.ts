@@ -6,7 +6,7 @@ import type { CommandIo } from "../base/command-io.ts";
 import { readKeyIndex } from "../../../src/etcd-files/key-index.ts";
 import { command } from "./command.ts";
 import { sizeText } from "../base/size-text.ts";
-import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result } from "./output.ts";
+import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result, monitorOf } from "./output.ts";
 
 export const COMMAND = command({
   usage: "FILE",
@@ -19,7 +19,7 @@ export const COMMAND = command({
 });
 
 export async function statusOf(path: string, io: CommandIo): Promise<Result> {
-  const file = await openSnapshot(path);
+  const file = await openSnapshot(path, monitorOf(io));
   try {
     const { hash, keys, revision, version } = await examine(file, io);
     const totalSize = file.database.bytes;

@@ -13,7 +13,7 @@ import { openSnapshot } from "../../server/restore/open-snapshot.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { USAGE_FLAGS, usageOptions, usageText } from "../base/usage-text.ts";
 import { command } from "./command.ts";
-import { Progress } from "./output.ts";
+import { Progress, monitorOf } from "./output.ts";
 
 export const COMMAND = command({
   usage: "FILE [PREFIX]",
@@ -29,7 +29,7 @@ export const COMMAND = command({
   },
   async run(flags, io, [path, prefix]) {
     const options = usageOptions(flags, prefix);
-    const file = await openSnapshot(path);
+    const file = await openSnapshot(path, monitorOf(io));
     try {
       const report = await file.useChecking(
         (database) => measureUsage(database, options, io),

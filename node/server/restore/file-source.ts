@@ -36,7 +36,7 @@ export async function openChecked(
   monitor: ProgressMonitor,
   skipHashCheck: boolean,
 ): Promise<CheckedFile> {
-  const file = await openSnapshot(path);
+  const file = await openSnapshot(path, monitor);
   try {
     const digest = await file.checkDigest(monitor, skipHashCheck ? "ignored" : "required");
     return { file, digest, facts: await verify(file, monitor) };
@@ -54,7 +54,7 @@ export class FileSource implements MemberSource {
   #needsCheck: boolean;
 
   static async open(path: string, options: FileSourceOptions): Promise<FileSource> {
-    const file = await openSnapshot(path);
+    const file = await openSnapshot(path, options.monitor);
     try {
       const { monitor, skipHashCheck } = options;
       const digest = await (skipHashCheck

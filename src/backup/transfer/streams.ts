@@ -3,9 +3,9 @@
  * bounded memory. A parameter `what` names the snapshot in error messages.
  */
 import { type Hash, createHash } from "node:crypto";
-import { Readable, pipeline } from "node:stream";
-import { createGunzip, createGzip } from "node:zlib";
+import { createGzip } from "node:zlib";
 import { DIGEST_BYTES, endsWithDigest } from "../../etcd-files/snapshot-digest.ts";
+import { decompress, pipeThrough } from "../../process/decompress.ts";
 import { TransferError } from "./result.ts";
 
 type Bytes = AsyncIterable<Uint8Array>;
@@ -16,7 +16,6 @@ type Bytes = AsyncIterable<Uint8Array>;
  */
 const GZIP_LEVEL = 3;
 const CHUNK_BYTES = 256 * 1024;
-const GZIP_MAGIC: readonly [number, number] = [0x1f, 0x8b];
 
 /** Counts and hashes the bytes that pass through. */
 export class Meter {
@@ -72,58 +71,12 @@ export function compressed(source: Bytes): Bytes {
   return pipeThrough(source, gzip);
 }
 
-/** Decompresses gzip, recognized by its first bytes; passes other data through. Throws "SnapshotDamaged" for incomplete gzip. */
-export async function* decompressed(
-  source: Bytes,
-  what: string,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  const chunks = source[Symbol.asyncIterator]();
-  const first = await readAtLeast(chunks, GZIP_MAGIC.length);
-  const all = prepend(first, chunks);
-  const isGzip = first[0] === GZIP_MAGIC[0] && first[1] === GZIP_MAGIC[1];
-  if (!isGzip) return yield* all;
-  const gunzip = createGunzip({ chunkSize: CHUNK_BYTES });
-  try {
-    yield* pipeThrough(all, gunzip);
-  } catch (thrown) {
-    const code = thrown instanceof Error && "code" in thrown ? String(thrown.code) : "";
-    const isGzipError = code.startsWith("Z_") || code === "ERR_TRAILING_JUNK_AFTER_STREAM_END";
-    if (!isGzipError) throw thrown;
-    const reason = thrown instanceof Error ? thrown.message : code;
-    throw new TransferError("SnapshotDamaged", `${what} is not valid gzip: ${reason}`, thrown);
-  }
-}
-
-async function readAtLeast(chunks: AsyncIterator<Uint8Array>, bytes: number): Promise<Buffer> {
-  let first: Buffer = Buffer.alloc(0);
-  while (first.length < bytes) {
-    const next = await chunks.next();
-    if (next.done === true) break;
-    first = Buffer.concat([first, next.value]);
-  }
-  return first;
-}
-
-async function* prepend(
-  first: Uint8Array,
-  rest: AsyncIterator<Uint8Array>,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  try {
-    if (first.length > 0) yield first;
-    for (let next = await rest.next(); next.done !== true; next = await rest.next())
-      yield next.value;
-  } finally {
-    await rest.return?.();
-  }
-}
-
-/**
- * Returns the output of `transform`. Errors reach the reader of that output, so the pipeline's callback ignores them. Errors of
- * the source are passed on unchanged.
- */
-function pipeThrough(source: Bytes, transform: NodeJS.ReadWriteStream): Bytes {
-  const stream = pipeline(Readable.from(source, { objectMode: false }), transform, () => {});
-  return stream as unknown as Bytes;
+/** Decompresses gzip and zstd, and passes uncompressed data through. Throws "SnapshotDamaged" if that fails. */
+export function decompressed(source: Bytes, what: string): Bytes {
+  return decompress(
+    source,
+    (problem, cause) => new TransferError("SnapshotDamaged", `${what} ${problem}`, cause),
+  );
 }
 
 /** Reads a stream to its end and discards the data. */

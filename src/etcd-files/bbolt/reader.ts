@@ -25,6 +25,8 @@ import { QuorateError } from "../../base/errors.ts";
 
 /** A file begins with two meta pages, which give its page size and root page. Only this many bytes of each have content. */
 const META_READ_BYTES = 80;
+/** `readMeta` needs no more of a file. */
+export const BEGINNING_BYTES: number = 65536 + META_READ_BYTES;
 /** Deeper than the tree of any file that fits on a disk. */
 const DEPTH_MAX = 64;
 
@@ -49,12 +51,6 @@ export class BoltFile {
   /** Throws QuorateError "corruption" if it is not a bbolt file, or is shorter than its meta says. */
   static async open(source: ByteSource): Promise<BoltFile> {
     const meta = await readMeta(source);
-    if (meta === null) {
-      throw new QuorateError(
-        "corruption",
-        "this is not an etcd database, or its beginning is damaged",
-      );
-    }
     const bytes = meta.pageCount * meta.pageBytes;
     if (!(bytes <= source.size)) {
       throw damaged(`it has ${source.size} bytes instead of ${bytes}: it was cut off`);
@@ -183,9 +179,9 @@ export class BoltScan {
 
 /**
  * Returns the newer of the valid meta pages. The second one begins one page into the file, but only a meta tells the page size.
- * So if the first one is damaged, every possible page size is tried.
+ * So if the first one is damaged, every possible page size is tried. Rejects with "corruption" if neither is valid.
  */
-async function readMeta(source: ByteSource): Promise<Meta | null> {
+export async function readMeta(source: ByteSource): Promise<Meta> {
   const found: Meta[] = [];
   const readAt = async (offset: number): Promise<void> => {
     if (offset + META_READ_BYTES > source.size) return;
@@ -199,7 +195,8 @@ async function readMeta(source: ByteSource): Promise<Meta | null> {
       : [found[0].pageBytes];
   for (const size of pageSizes) await readAt(size);
   const [newest] = found.toSorted((a, b) => b.transaction - a.transaction);
-  return newest ?? null;
+  if (newest !== undefined) return newest;
+  throw new QuorateError("corruption", "this is not an etcd database, or its beginning is damaged");
 }
 
 function rootOf(key: Buffer, value: Buffer): BucketRoot {
