@@ -1,20 +1,31 @@
-/** Downloads a snapshot to a file, for `quorate snapshot save` and `quorate ctl snapshot save`. */
+/** Downloads a snapshot to a file or to standard output, for `quorate snapshot save` and `quorate ctl snapshot save`. */
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { fstatSync, fsyncSync, writeFile } from "node:fs";
 import { type FileHandle, lstat, readdir, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { promisify } from "node:util";
 import { checkedSnapshot } from "../../../src/backup/transfer/streams.ts";
+import { usageError } from "../../../src/base/errors.ts";
+import { columnsOf } from "../../../src/base/terminal-text.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { SnapshotPiece } from "../../../src/client/maintenance.ts";
 import { DIGEST_BYTES } from "../../../src/etcd-files/snapshot-digest.ts";
 import { replaceFile } from "../../../src/process/replace-file.ts";
 import type { CommandIo } from "./command-io.ts";
 
+/** In place of a path. */
+export const STANDARD_OUTPUT = "-";
+/** Pieces are written to a file together, since each write wakes another thread. */
+const WRITE_BYTES = 512 * 1024;
 const DRAFT_SUFFIX = /\.[\da-f]{8}\.part$/;
 /**
  * A draft (the file of an unfinished download) counts as abandoned after this time without a write. A download that is still
  * running writes much more often.
  */
 const ABANDONED_MS = 3_600_000;
+
+const writeAll = promisify(writeFile);
 
 export interface SavedSnapshot {
   /** Size without the checksum. */
@@ -23,14 +34,22 @@ export interface SavedSnapshot {
   readonly version: string;
 }
 
+/** Throws "configuration" if saving to `path` would fill a terminal with binary data and secrets. */
+export function refuseTerminal(path: string, { stdout }: Pick<CommandIo, "stdout">): void {
+  if (path === STANDARD_OUTPUT && columnsOf(stdout) !== null)
+    throw usageError(
+      "a snapshot is not written to a terminal: name a file, or redirect the output",
+    );
+}
+
 /**
- * Downloads a snapshot to `path`. The file appears once it is complete and verified. Rejects with a `ClientError`, with an error
- * of the file system, or with a `TransferError` if the checksum is wrong.
+ * Downloads a snapshot to `path`. The file appears once it is complete and verified, whereas standard output gets the bytes as
+ * they arrive. Rejects with a `ClientError`, an error of the file system, or a `TransferError` if the checksum is wrong.
  */
 export async function saveSnapshot(
   client: Client,
   path: string,
-  { signal, stderr }: Pick<CommandIo, "signal" | "stderr">,
+  { signal, stdout, stderr }: Pick<CommandIo, "signal" | "stdout" | "stderr">,
   onPiece: (piece: SnapshotPiece, receivedBytes: number) => void,
 ): Promise<SavedSnapshot> {
   let receivedBytes = 0;
@@ -44,15 +63,53 @@ export async function saveSnapshot(
       yield piece.bytes;
     }
   }
+  const bytes = checkedSnapshot(receive(), path);
+  if (path === STANDARD_OUTPUT) await writeToOutput(bytes, { signal, stdout, stderr });
+  else await writeToPath(bytes, path);
+  return { bytes: receivedBytes - DIGEST_BYTES, version };
+}
+
+async function writeToPath(bytes: AsyncIterable<Uint8Array>, path: string): Promise<void> {
   const write = async (file: FileHandle): Promise<void> => {
     // The new draft's modification time serves as "now", because the file system may be on another machine with another clock.
     const { mtimeMs } = await file.stat();
     await deleteDrafts(path, mtimeMs - ABANDONED_MS).catch(() => {});
-    for await (const bytes of checkedSnapshot(receive(), path)) await file.writeFile(bytes);
+    await writeToFile(bytes, file.fd);
   };
   // The draft's name is random, because a scheduled backup may start while the previous one still runs.
   await replaceFile(path, write, { draft: `${path}.${randomBytes(4).toString("hex")}.part` });
-  return { bytes: receivedBytes - DIGEST_BYTES, version };
+}
+
+async function writeToFile(bytes: AsyncIterable<Uint8Array>, fd: number): Promise<void> {
+  let pieces: Uint8Array[] = [];
+  let size = 0;
+  for await (const piece of bytes) {
+    pieces.push(piece);
+    size += piece.length;
+    if (size < WRITE_BYTES) continue;
+    await writeAll(fd, Buffer.concat(pieces));
+    [pieces, size] = [[], 0];
+  }
+  await writeAll(fd, Buffer.concat(pieces));
+}
+
+async function writeToOutput(
+  bytes: AsyncIterable<Uint8Array>,
+  { signal, stdout, stderr }: Pick<CommandIo, "signal" | "stdout" | "stderr">,
+): Promise<void> {
+  // Node's stream for a file would overlook a short write.
+  if ("fd" in stdout && typeof stdout.fd === "number" && fstatSync(stdout.fd).isFile()) {
+    await writeToFile(bytes, stdout.fd);
+    return fsyncSync(stdout.fd);
+  }
+  // The next listener ends the process.
+  stdout.prependOnceListener("error", ({ message }) =>
+    stderr.write(`the snapshot is incomplete, because standard output has failed: ${message}\n`),
+  );
+  for await (const piece of bytes)
+    if (!stdout.write(piece)) await once(stdout, "drain", { signal });
+  // The last writes may still fail.
+  await promisify((done: (error?: Error | null) => void) => stdout.write("", done))();
 }
 
 /** Deletes the drafts that were last written before `beforeMs`. Killed downloads leave them, and they could fill the disk. */

@@ -3,7 +3,12 @@ import { TransferError } from "../../../src/backup/transfer/result.ts";
 import { timeoutSignal } from "../../../src/base/timer.ts";
 import { DIGEST_BYTES } from "../../../src/etcd-files/snapshot-digest.ts";
 import { chooseMember } from "../base/choose-member.ts";
-import { type SavedSnapshot, saveSnapshot } from "../base/save-snapshot.ts";
+import {
+  refuseTerminal,
+  type SavedSnapshot,
+  saveSnapshot,
+  STANDARD_OUTPUT,
+} from "../base/save-snapshot.ts";
 import { type Context, command } from "./context.ts";
 import { CtlError, Exit, fileMessage, messageOf } from "./exit.ts";
 
@@ -18,7 +23,7 @@ async function download(ctl: Context, endpoint: string, path: string): Promise<S
     return await saveSnapshot(
       client,
       path,
-      { signal, stderr: ctl.io.stderr },
+      { ...ctl.io, signal },
       (_, received) => (receivedBytes = received),
     );
   } catch (cause) {
@@ -42,12 +47,13 @@ async function download(ctl: Context, endpoint: string, path: string): Promise<S
 export const SNAPSHOT_COMMAND = command({
   words: "snapshot save",
   usage: "FILE",
-  help: "saves a member's database to a file",
+  help: "saves a member's database to a file, or with - to standard output",
   atSignal: "cleansUp",
   misuse: "snapshot save expects one argument <filename>",
   async run(ctl, [path]) {
     const endpoints = await ctl.endpoints();
     try {
+      refuseTerminal(path, ctl.io);
       // Several endpoints are an error only on the command line. If they come from elsewhere, such as an environment variable,
       // `chooseMember` picks the member with the newest data.
       if (endpoints.length !== 1 && ctl.isOnLine("endpoints")) {
@@ -56,6 +62,7 @@ export const SNAPSHOT_COMMAND = command({
       }
       const endpoint = await chooseMember(endpoints, (one) => ctl.clientOf([one]), ctl.io);
       const { version } = await download(ctl, endpoint, path);
+      if (path === STANDARD_OUTPUT) return;
       ctl.print(`Snapshot saved at ${path}\n`);
       if (version !== "") ctl.print(`Server version ${version}\n`);
     } catch (thrown) {

@@ -11,7 +11,12 @@ import { explainDisk } from "../../replica/storage/disk-error.ts";
 import { machineAuthorities } from "../../../src/client/machine-authorities.ts";
 import { chooseMember } from "../base/choose-member.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import { type SavedSnapshot, saveSnapshot } from "../base/save-snapshot.ts";
+import {
+  refuseTerminal,
+  type SavedSnapshot,
+  saveSnapshot,
+  STANDARD_OUTPUT,
+} from "../base/save-snapshot.ts";
 import { sizeText } from "../base/size-text.ts";
 import { variableOf } from "../../../src/process/variables.ts";
 import { command } from "./command.ts";
@@ -44,7 +49,7 @@ const TIMEOUTS = { timeoutMs: 5_000, attemptTimeoutMs: 15_000 };
 export const COMMAND = command({
   usage: "FILE",
   about:
-    "Saves a snapshot of one member to FILE, with a checksum. FILE appears only when the snapshot is complete. The command also\nreads the environment variables of quorate ctl, such as ETCDCTL_ENDPOINTS.",
+    "Saves a snapshot of one member to FILE, with a checksum. FILE appears only when the snapshot is complete. With - as FILE,\nthe snapshot goes to standard output, and only the exit code tells whether it is complete.\nThe command also reads the environment variables of quorate ctl, such as ETCDCTL_ENDPOINTS.",
   flags: {
     ...REMOTE_FLAGS,
     "keep-log": flag.duration(
@@ -56,6 +61,7 @@ export const COMMAND = command({
   },
   variables: Object.keys(REMOTE_FLAGS),
   async run(flags, io, [path], isOnCommandLine) {
+    refuseTerminal(path, io);
     const remote = resolveFlagConflicts(flags, isOnCommandLine);
     if (!isOnCommandLine("endpoints") && variableOf(io.environment, "discovery-srv") !== "")
       throw usageError(
@@ -73,6 +79,7 @@ export const COMMAND = command({
       io,
     );
     const { bytes, version } = await save({ ...remote, endpoints }, path, flags["keep-log"], io);
+    if (path === STANDARD_OUTPUT) return;
     printResult(io, formatOf(flags), {
       header: ["file", "size", "version"],
       rows: [[path, sizeText(bytes), version]],
@@ -134,7 +141,8 @@ async function save(
   } catch (error) {
     if (error instanceof TransferError)
       throw new QuorateError("corruption", "the snapshot was damaged in transit: try again");
-    if (!(error instanceof ClientError)) throw explainFileError(error, path);
+    if (!(error instanceof ClientError))
+      throw explainFileError(error, path === STANDARD_OUTPUT ? "standard output" : path);
     const { code, endpoint, message, cause } = error;
     // A deadline error without an endpoint means that no connection was made in time. Report its cause, which names the member
     // and says why.
