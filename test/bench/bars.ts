@@ -49,7 +49,7 @@ export const DAY: Readonly<Record<string, { title: string; p99?: Bounds; cpu?: B
   [AFTER_LOAD]: { title: "500, five seconds after a bulk load", p99: { floor: 0.7, goal: 0.3 } },
   "day-list": { title: "200 beside lists", p99: { floor: 0.64, goal: 0.5 } },
   "day-upkeep": { title: "200 beside upkeep", p99: { floor: 0.04, goal: 0.015 } },
-  [AT_REST]: { title: "at rest, a minute after the last write", cpu: { goal: 1 } },
+  [AT_REST]: { title: "at rest, a minute after the last write", cpu: { floor: 1, goal: 0.4 } },
 };
 export const DAY_FIGURES = {
   p50: "median of a write, ms",
@@ -88,15 +88,59 @@ export const BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
   ["lease keep-alive, 100 clients", { check: 1 }],
 ]);
 
-/** Three members with mutual TLS have a bar only for their memory. */
-export const THREE_BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
-  [MEMORY_ROW, { goal: 1.7, isCost: true, isRelative: true }],
+/** One member with mutual TLS has higher bars for some rows. */
+export const ONE_BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
+  ...BARS,
+  ...["create", "list-namespace", "range-stream", "snapshot"].map(
+    (phase) => [PHASES[phase].row, { floor: 1.5, goal: 2.5 }] as const,
+  ),
 ]);
 
-export const COMMAND_ROW = "`ctl version` as a whole process, ms";
-export const COMMAND_BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
-  [COMMAND_ROW, { floor: 150, goal: 80, isCost: true }],
+/** Three members with mutual TLS have a bar only for their memory. */
+export const THREE_BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
+  [MEMORY_ROW, { floor: 1.4, goal: 1, isCost: true, isRelative: true }],
 ]);
+
+/** What every row of `wide` must keep to. */
+export const WIDE = {
+  /** The cost at ten times the data, as a multiple. */
+  growth: 12,
+  /** A row that takes longer than `longMs` may take this many times etcd's time. */
+  ofEtcd: 1.5,
+  longMs: 1000,
+  /** The time and the CPU time, as multiples of another checkout's. */
+  ofCheckout: 1.1,
+} as const;
+
+/** The rows of `wide` to which `WIDE.ofEtcd` does not apply, each with the reason. */
+export const WIDE_EXCUSES: Readonly<Record<string, string>> = {
+  "snapshot restore $snapshot $newMember":
+    "etcd only copies its file, so `restore and start` is judged",
+};
+
+/** Upper bounds for the ratio of a figure to etcd's, or to the row's baseline. */
+export interface WideBar extends Bounds {
+  /** `cpuMs` is the CPU time of the client and the member together. */
+  readonly figure: "ms" | "cpuMs" | "memberMs" | "memberMiB";
+  /** The bounds are for Quorate's own figure. */
+  readonly isAbsolute?: true;
+  /** Why the row has only a goal. */
+  readonly reason?: string;
+}
+
+export const WIDE_BARS: Readonly<Record<string, WideBar>> = {
+  "ctl get, against an empty Node program": { figure: "ms", floor: 2.5, goal: 1.7 },
+  "restore and start": { figure: "ms", floor: 1, goal: 0.5 },
+  "ctl snapshot save $file": { figure: "cpuMs", floor: 1.5, goal: 0.5 },
+  "snapshot status $snapshot": { figure: "cpuMs", floor: 2, goal: 1 },
+  "ctl get --prefix -w fields": { figure: "cpuMs", floor: 1.5, goal: 1 },
+  "ctl get --prefix --hex": { figure: "cpuMs", floor: 1.5, goal: 1 },
+  "/metrics": { figure: "memberMs", floor: 1.5, goal: 1 },
+  "ctl watch, one key's versions": { figure: "memberMs", floor: 1.5, goal: 1 },
+  "anonymous memory at rest": { figure: "memberMiB", floor: 38, goal: 25, isAbsolute: true },
+  "five seconds of three members at rest": { figure: "memberMs", floor: 1, goal: 0.4 },
+  "first transaction of a new member": { figure: "ms", floor: 3, goal: 1 },
+};
 
 /** A figure that was not measured, NaN, misses every bound. */
 export function misses(bar: Bar, figure: number, bound: number | undefined): boolean {

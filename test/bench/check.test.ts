@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { run } from "../support/tools.ts";
-import { BARS, COMMAND_ROW, PHASES } from "./bars.ts";
+import { BARS, PHASES } from "./bars.ts";
 import { failures } from "./check.ts";
 import { Figures } from "./figures.ts";
 import { PAGES } from "./page-blocks.ts";
@@ -42,7 +42,6 @@ it("--write replaces the figures of the page and the README, and no other text",
     for (const { row } of Object.values(PHASES))
       measured.three.noteWorkload(row, side, { "per s": 1_000 * factor });
     measured.day.note("50 writes a second: median of a write, ms", side, factor);
-    measured.command.note(COMMAND_ROW, side, 10 * factor);
   }
   const before = PAGES.map((path) => readFileSync(path, "utf8"));
   const after = before.map((page) => withFigures(page, measured, "From a test."));
@@ -50,7 +49,6 @@ it("--write replaces the figures of the page and the README, and no other text",
     "From a test.",
     "| 50 writes a second | 7.70 / 1.00 |",
     "| update | 7,700 | 1,000 | 7.70 |",
-    "takes 77.0 ms",
   ])
     assert.ok(after[0].includes(text), text);
   assert.match(after[1], /7\.7 times as many updates/);

@@ -6,9 +6,8 @@ import { parseArgs } from "node:util";
 import { ownCommit } from "../../src/process/commit.ts";
 import { buildSlowDisk } from "../support/sickness.ts";
 import { Pki } from "../support/tls.ts";
-import { type Bar, BARS, COMMAND_BARS, DAY_BARS, KEYS, THREE_BARS, THREE_MEMBERS } from "./bars.ts";
+import { type Bar, BARS, DAY_BARS, KEYS, ONE_BARS, THREE_BARS, THREE_MEMBERS } from "./bars.ts";
 import { failures, measureChecked } from "./check.ts";
-import { compareCommand } from "./command.ts";
 import { Comparison, type Setting } from "./comparison.ts";
 import { compareDay } from "./day.ts";
 import { Figures } from "./figures.ts";
@@ -82,7 +81,7 @@ const TABLES: Readonly<Record<string, Table>> = {
   },
   one: {
     title: `One member with mutual TLS, ${keys} keys`,
-    bars: BARS,
+    bars: ONE_BARS,
     measure: (figures) => load(figures, { members: 1, ...secure }),
   },
   three: {
@@ -97,7 +96,6 @@ const TABLES: Readonly<Record<string, Table>> = {
       await load(figures, { members: 3, ...secure, wrapper });
     },
   },
-  command: { title: "The start of a command", bars: COMMAND_BARS, measure: compareCommand },
   small: {
     title: `Small values, ${values.nodes} member(s)`,
     measure(figures) {
@@ -119,7 +117,7 @@ async function printTables(names: readonly string[]): Promise<string[]> {
     const table = TABLES[name];
     if (table === undefined)
       return [
-        `no table ${name}: there are ${Object.keys(TABLES).join(", ")}, and sick, size, timings, heavy, age, large, or archive by itself`,
+        `no table ${name}: there are ${Object.keys(TABLES).join(", ")}, and sick, size, wide, timings, heavy, age, large, or archive by itself`,
       ];
     console.error(`== ${table.title}`);
     const figures = new Figures(sides, table.bars);
@@ -148,7 +146,7 @@ console.log(
   `${availableParallelism()} cores for servers and client, ${disk} ms for a durable write`,
 );
 const commit = ownCommit().replace(/(?<=^\w{8})\w+/, "");
-const source = `The next three sections are from one run with ${rounds} ${rounds === 1 ? "round" : "rounds"}, at commit ${commit}.
+const source = `The next two sections are from one run with ${rounds} ${rounds === 1 ? "round" : "rounds"}, at commit ${commit}.
 The machine has ${availableParallelism()} cores (${cpus()[0]?.model}), and a durable write takes ${disk} ms.`;
 const names = positionals.length > 0 ? positionals : DEFAULT_TABLES;
 const options = { ...values, sides, rounds, tls: secure.tls, interrupted: interruption.signal };

@@ -32,12 +32,16 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const RESTARTS = 2;
 export const KUBERNETES = "kube-apiserver";
 
+/** `side` is `quorate`, which is this checkout, or the folder of another one. */
+export function folderOf(side: string): string {
+  return side === "quorate" ? ROOT : resolve(side);
+}
+
 /** A build is preferred to its sources, since that is what users run. */
 export function commandOf(side: string): string[] {
   if (side === "etcd") return [tool("etcd")];
-  const folder = side === "quorate" ? ROOT : resolve(side);
   const main = ["dist/bin/quorate.js", "node/main.ts"]
-    .map((path) => join(folder, path))
+    .map((path) => join(folderOf(side), path))
     .find(existsSync);
   if (main === undefined) throw new Error(`${side} is neither etcd, quorate nor a checkout`);
   return [process.execPath, main];

@@ -1,19 +1,17 @@
 /** The figures that `npm run bench -- --write` puts into docs/performance.md and the README. */
-import { COMMAND_ROW, DAY, DAY_FIGURES, MEMORY_ROW, PHASES } from "./bars.ts";
+import { DAY, DAY_FIGURES, MEMORY_ROW, PHASES } from "./bars.ts";
 import { type Figures, shorten, toTable } from "./figures.ts";
 import { ratioCell, withBlocks } from "./page-blocks.ts";
 
-export const DEFAULT_TABLES = ["day", "three", "one", "plain", "command"] as const;
+export const DEFAULT_TABLES = ["day", "three", "one", "plain"] as const;
 export type Run = Readonly<Record<(typeof DEFAULT_TABLES)[number], Figures>>;
 
 /** `source` names the commit and the machine. */
 export function withFigures(page: string, run: Run, source: string): string {
-  const [ctl, etcdctl] = run.command.mediansOf(COMMAND_ROW).map(shorten);
   return withBlocks(page, "bench", {
     source,
     day: dayTable(run.day),
     throughput: throughputTable(run),
-    command: `\`quorate ctl version\` takes ${ctl} ms, and \`etcdctl version\` takes ${etcdctl} ms.`,
     headline: headline(run.three),
   });
 }

@@ -10,7 +10,7 @@
  *   npm run bench -- size [--store pods,large,small] [--keys N] [--value-kib 2,10] [--memory-mib 1024] [--write-mb 0]
  *                         [--seconds 240] [--only REGEXP] [--b none] [--json FILE]
  *   npm run bench -- --check
- *   npm run bench -- timings|age|large|archive|heavy [OPTION…]
+ *   npm run bench -- timings|age|large|archive|heavy|wide [OPTION…]
  *
  * The tables are in compare.ts; the default is all but `slow` and `small`. The exit code is 1 if a floor is missed.
  * `--b ../other` compares with another checkout of Quorate, in which `npm ci` was run. `npm run bench` builds this one first.
@@ -24,6 +24,7 @@
  * follow the creates, and `--write-mb` adds writes to each second of the catch-up. Each store gets a JSON file of its own.
  *
  * The files of the same names describe the options of `timings`, `age`, `large`, `archive`, and `heavy`.
+ * wide/main.ts describes those of `wide`.
  */
 
 /** Each reads its own options. */
@@ -33,6 +34,7 @@ const PROGRAMS: Readonly<Record<string, () => Promise<unknown>>> = {
   large: () => import("./large.ts"),
   archive: () => import("./archive.ts"),
   heavy: () => import("./heavy.ts"),
+  wide: () => import("./wide/main.ts"),
 };
 
 const program = new Map(Object.entries(PROGRAMS)).get(process.argv[2] ?? "");

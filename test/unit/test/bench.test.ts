@@ -37,7 +37,7 @@ describe("the benchmark's verdict", () => {
   });
 
   it("a row with only a goal fails nothing", () => {
-    const row = "at rest, a minute after the last write: CPU, % of a core";
+    const row = "50 writes a second: CPU, % of a core";
     const figures = new Figures({ a: "quorate", b: "etcd" }, DAY_BARS);
     figures.note(row, "a", 9);
     figures.note(row, "b", 1);
