@@ -22,6 +22,7 @@ import type { RecorderContext } from "./context.ts";
 import { type Episode, QUIET_MS, REASON_LENGTH_MAX, TEXT_LENGTH_MAX } from "./event-record.ts";
 import { type Caller, type Failure, FailingClients } from "./failing-clients.ts";
 import { percentOf } from "./process-events.ts";
+import { Intent } from "./writers.ts";
 
 /** A caller is heavy with one of these rates, per second. */
 const HEAVY_CALLS = 500;
@@ -140,6 +141,9 @@ export class CallEvents {
       return this.#countFailure(call, GAVE_UP, elapsedMs);
     const causeByStatus = OVERSIZE.test(text) ? "requestTooLarge" : STATUS_CAUSES[status];
     const cause = ERROR_NAMES.get(text) ?? causeByStatus ?? "unknown";
+    // Under the alarm NOSPACE, a write that fits the quota is admitted, and is rejected only when it is applied.
+    if (cause === "noSpace" && call.context instanceof Intent)
+      this.#context.writers.onNoSpace(call.context);
     this.#failedCallCount++;
     // The lifetime of a stream is not a latency, so it counts as 0.
     this.#countFailure(call, cause, isUnary ? elapsedMs : 0);

@@ -9,6 +9,7 @@ import type { SourceReader } from "../server/follow/source-reader.ts";
 import type { SuccessorWatch } from "../server/follow/successor-watch.ts";
 import type { LogTimes } from "../replica/storage/log-times.ts";
 import type { EventRecord } from "./event-record.ts";
+import type { Writers } from "./writers.ts";
 
 interface Queue {
   heaviest(): Share | null;
@@ -17,6 +18,7 @@ interface Queue {
 export interface RecorderContext {
   readonly replica: Replica;
   readonly events: EventRecord;
+  readonly writers: Writers;
   readonly integrity: { readonly scrub: { readonly hasDamage: boolean } };
   readonly logTimes: LogTimes;
   readonly memory: Accounts;

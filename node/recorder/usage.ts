@@ -8,6 +8,7 @@
  *
  * A count works in short slices, between which the member serves requests.
  */
+import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import {
   type UsageCount,
   type UsageGroup,
@@ -118,8 +119,13 @@ export class Usage {
     return this.#file?.last ?? null;
   }
 
-  /** When the quota will be reached at the latest rate of growth; null if the store does not grow steadily. */
+  get isFull(): boolean {
+    return this.#replica.machine.alarms.isRaised(AlarmType.nospace);
+  }
+
+  /** When the quota will be reached at the latest rate of growth; null if the store is full, or does not grow steadily. */
   get forecast(): Forecast | null {
+    if (this.isFull) return null;
     return this.#forecast?.forecastFor(this.#replica.space.roomBytes) ?? null;
   }
 

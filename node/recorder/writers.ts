@@ -9,7 +9,7 @@
  * counts of the others move to a remainder, so that the totals stay correct.
  */
 import type { RequestOp } from "../../src/api/gen/kv.ts";
-import type { WriterCount } from "../../src/api/gen/usage.ts";
+import type { WriterCount, WritersRequest } from "../../src/api/gen/usage.ts";
 import { fromKey, type Key, toKey } from "../../src/base/bytes.ts";
 import { withoutPort } from "../../src/base/urls.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
@@ -74,8 +74,8 @@ class ClientWrites {
     PREFIXES_KEPT,
     () => new WriteLoad(),
     // The remainder mixes prefixes, so it has no busiest subfolder (`inner` and `lead`; see `#count`).
-    ({ writes, bytes, rejected }) =>
-      this.otherPrefixes.add({ writes, bytes, rejected, inner: "", lead: 0 }),
+    ({ writes, bytes, rejected, rejectedBytes }) =>
+      this.otherPrefixes.add({ writes, bytes, rejected, rejectedBytes, inner: "", lead: 0 }),
   );
 
   /** Adds the writes of another client to these. */
@@ -98,6 +98,18 @@ class Period {
   constructor(beganMs: number) {
     this.beganMs = beganMs;
   }
+
+  /** Adds the writes of another period to these. */
+  absorb({ otherClients, clients }: Period): void {
+    this.otherClients.absorb(otherClients);
+    for (const [id, writes] of clients) {
+      const loads = [writes.otherPrefixes, ...Array.from(writes.prefixes, ([, load]) => load)];
+      const weight = loads.reduce((sum, load) => sum + load.weight, 0);
+      const client = this.clients.add(id, weight);
+      client.caller = writes.caller;
+      client.absorb(writes);
+    }
+  }
 }
 
 export class Writers {
@@ -107,12 +119,15 @@ export class Writers {
   readonly #callers = new Map<string, Caller>();
   #current: Period;
   #previous: Period;
+  /** All periods before `#previous`. They tell who has filled the store, long after that client has stopped. */
+  readonly #earlier: Period;
 
   /** `sizeOf` tells the size of a key's current version, if that is known. */
   constructor(nowMs: number, sizeOf: (key: Key) => number | null) {
     this.#sizeOf = sizeOf;
     this.#current = new Period(nowMs);
     this.#previous = new Period(nowMs);
+    this.#earlier = new Period(nowMs);
   }
 
   /** The time since which `counts` has counted. */
@@ -120,9 +135,14 @@ export class Writers {
     return this.#previous.beganMs;
   }
 
+  get startedMs(): number {
+    return this.#earlier.beganMs;
+  }
+
   /** Called once a second. */
   tick(nowMs: number): void {
     if (nowMs - this.#current.beganMs < PERIOD_MS) return;
+    this.#earlier.absorb(this.#previous);
     this.#previous = this.#current;
     this.#current = new Period(nowMs);
     // Otherwise the addresses of closed connections would stay.
@@ -168,9 +188,10 @@ export class Writers {
     for (let op = intent.success ?? intent.failure; op !== null; op = op.next) this.onNoSpace(op);
   }
 
-  /** Returns the counts of both periods. The same client and prefix may appear several times. */
-  counts(): WriterCount[] {
-    return [this.#previous, this.#current].flatMap(({ clients, otherClients }) =>
+  /** Returns the counts since `sinceMs`, or since `startedMs`. The same client and prefix may appear several times. */
+  counts({ sinceStart }: WritersRequest = { sinceStart: false }): WriterCount[] {
+    const periods = [...(sinceStart ? [this.#earlier] : []), this.#previous, this.#current];
+    return periods.flatMap(({ clients, otherClients }) =>
       [...clients, ["", otherClients] as const].flatMap(([, client]) => countsOfClient(client)),
     );
   }
@@ -222,7 +243,8 @@ export class Writers {
     const load = client.prefixes.add(place.prefix, weight);
     // `WriteLoad` also finds the prefix's busiest subfolder, such as `/registry/pods/prod/` in `/registry/pods/`, by a running
     // majority vote. This write votes for its own subfolder (`inner`) with its weight (`lead`).
-    load.add({ writes, bytes, rejected, inner: place.innerPrefix, lead: weight });
+    const rejectedBytes = rejected * bytes;
+    load.add({ writes, bytes, rejected, rejectedBytes, inner: place.innerPrefix, lead: weight });
   }
 }
 
@@ -230,7 +252,7 @@ export class Writers {
 function countsOfClient({ caller, prefixes, otherPrefixes }: ClientWrites): WriterCount[] {
   return [...prefixes, ["", otherPrefixes] as const]
     .filter(([, { writes }]) => writes > 0)
-    .map(([prefix, { writes, bytes, rejected, inner, lead }]) => ({
+    .map(([prefix, { writes, bytes, rejected, rejectedBytes, inner, lead }]) => ({
       host: caller.host,
       user: caller.user,
       program: caller.program,
@@ -239,6 +261,7 @@ function countsOfClient({ caller, prefixes, otherPrefixes }: ClientWrites): Writ
       writes,
       bytes,
       rejected,
+      rejectedBytes,
       inner: fromKey(inner as Key),
       lead,
     }));

@@ -200,7 +200,7 @@ export class MemberAdmin implements Admin {
   async reachedLimits(member: string): Promise<readonly ReachedLimit[]> {
     const endpoint = this.#endpoint(member);
     const { limits } = await this.#call((client) =>
-      client.call(Usage.listWriters, {}, "local", { endpoint }),
+      client.call(Usage.listWriters, { sinceStart: false }, "local", { endpoint }),
     );
     return limits
       .filter(({ usedBytes, limitBytes }) => usedBytes >= limitBytes)

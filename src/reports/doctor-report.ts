@@ -74,6 +74,8 @@ export interface Unchecked {
   readonly subject: string;
   /** A clause, such as "m2 did not answer". A subject may have several. */
   readonly reason: string;
+  /** Set if there was only too little to measure, as in a new or idle cluster. */
+  readonly lacksSamples?: true;
 }
 
 export interface Diagnosis extends Report {

@@ -59,9 +59,7 @@ const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
     text: (event) => {
       const { version, lastSeenUnixMs, unixMs } = event;
       const downtime =
-        lastSeenUnixMs === 0
-          ? ""
-          : `, ${span(unixMs - lastSeenUnixMs)} after it was last known to run`;
+        lastSeenUnixMs === 0 ? "" : `, and was down for at most ${span(unixMs - lastSeenUnixMs)}`;
       const how = textByCause<"start">(event, {
         first: "for the first time",
         clean: "after a shutdown",

@@ -50,6 +50,10 @@ export interface UsageReport extends Report {
   readonly ageMs: number | null;
   /** The time from which growth is measured; null without an earlier count. */
   readonly sinceUnixMs: number | null;
+  /** The period over which `writesPerSecond` was measured; 0 if there is none. */
+  readonly writesMs: number;
+  /** Whether keys are left out because the user may not read them. */
+  readonly isPartial: boolean;
   readonly total: UsageFigures;
   /** The largest first, by live and history bytes together. */
   readonly rows: readonly UsageRow[];

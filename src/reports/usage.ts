@@ -140,6 +140,8 @@ export function reportOf(
     revision: count.revision,
     ageMs: null,
     sinceUnixMs: null,
+    writesMs: count.writesMs,
+    isPartial: false,
     total: figuresOf(total),
     rows: count.rows.map((row) => ({ ...namesOf(query, row), ...figuresOf(row), limit: null })),
     other: bytesOf(other) > 0 ? figuresOf(other) : null,
@@ -169,6 +171,7 @@ function fromMember(query: UsageQuery, response: UsageResponse): UsageReport {
     rows: report.rows.map((row) => ({ ...row, limit: limitOf(row) })),
     limits,
     ageMs,
+    isPartial: response.isPartial,
     sinceUnixMs: knowsGrowth ? earlierUnixMs : null,
     space: {
       dbBytes,

@@ -12,7 +12,10 @@ export function weightOf(writes: number, bytes: number): number {
   return writes * WRITE_WEIGHT + bytes;
 }
 
-type Figures = Pick<WriteLoad, "writes" | "bytes" | "rejected" | "inner" | "lead">;
+type Figures = Pick<
+  WriteLoad,
+  "writes" | "bytes" | "rejected" | "rejectedBytes" | "inner" | "lead"
+>;
 
 /**
  * Adds up the writes of a client under a prefix, such as `/registry/pods/`. It also finds the inner prefix that has most of their
@@ -28,16 +31,18 @@ export class WriteLoad {
   bytes = 0;
   /** Those of the writes that were rejected for lack of space. */
   rejected = 0;
+  rejectedBytes = 0;
   /** The vote's current winner: the prefix with one more segment. Empty for keys that have no further segment. */
   inner = "";
   /** The winner's lead in the vote. At least this much weight (see `weightOf`) is under `inner`. */
   lead = 0;
 
   /** Adds writes that vote for `inner` with the weight `lead`. They may be the figures of another `WriteLoad`. */
-  add({ writes, bytes, rejected, inner, lead }: Figures): void {
+  add({ writes, bytes, rejected, rejectedBytes, inner, lead }: Figures): void {
     this.writes += writes;
     this.bytes += bytes;
     this.rejected += rejected;
+    this.rejectedBytes += rejectedBytes;
     if (inner === this.inner) this.lead += lead;
     else {
       if (lead > this.lead) this.inner = inner;

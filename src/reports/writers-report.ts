@@ -27,6 +27,7 @@ export interface Writer {
   readonly bytesPerSecond: number;
   /** The puts that were rejected for lack of space. They are part of the two rates above. */
   readonly rejectedPerSecond: number;
+  readonly rejectedBytesPerSecond: number;
   /** The names of the members to which the client has sent these writes. */
   readonly members: readonly string[];
 }
@@ -42,18 +43,24 @@ export interface ShownLimit {
 export interface WritersReport extends Report {
   /** The writers with the most bytes come first. */
   readonly writers: readonly Writer[];
-  /** The rates are averages over this time, which is at most a minute. */
+  /** The rates are averages over this time, which is at most a minute unless the option `sinceStart` was given. */
   readonly windowMs: number;
   /** The time until a member reaches its quota at the recent growth; null if none does, or if that is not known. */
   readonly fullInMs: number | null;
   /** The prefixes that have a size limit. */
   readonly limits: readonly ShownLimit[];
+  /** Set if the user lacks the role root, and so does not see all clients. */
+  readonly isPartial?: true;
 }
 
 /** Returns the busiest writers for display, the busiest first. Deletes count too, although they have no bytes. */
 export function busiestWriters(writers: readonly Writer[]): Writer[] {
   const weigh = (one: Writer): number => weightOf(one.writesPerSecond, one.bytesPerSecond);
   return writers.toSorted((a, b) => weigh(b) - weigh(a)).slice(0, SHOWN_MAX);
+}
+
+export function acceptedBytesPerSecond(writer: Writer): number {
+  return writer.bytesPerSecond - writer.rejectedBytesPerSecond;
 }
 
 /** The share of the writes that lacked space, such as "80%"; "-" if none did. */

@@ -23,7 +23,10 @@ import {
 
 /** The number of clients that are listed by name. Further clients share the rows of `OTHER_CLIENTS`. */
 const CLIENTS_MAX = 10;
-/** A client has rows for at most this many prefixes. Further prefixes share one row, as do those below `PREFIX_SHARE_MIN`. */
+/**
+ * A client has rows for at most this many prefixes. Further prefixes share one row, as do those below `PREFIX_SHARE_MIN` that
+ * have no rejected writes.
+ */
 const PREFIXES_MAX = 5;
 const PREFIX_SHARE_MIN = 0.01;
 /**
@@ -36,6 +39,8 @@ export interface WritersOptions {
   readonly prefix?: Uint8Array | undefined;
   /** The cluster's members, if the caller has asked for them already. */
   readonly survey?: Survey | undefined;
+  /** The writes since each member started, instead of those of the last minute. */
+  readonly sinceStart?: boolean;
 }
 
 /** The writes of one client under one prefix, as one member has counted them over the last `windowMs`. */
@@ -46,34 +51,41 @@ export interface MemberCount extends WriterCount {
 
 export async function readWriters(
   client: Client,
-  { prefix, survey }: WritersOptions = {},
+  { prefix, survey, sinceStart = false }: WritersOptions = {},
 ): Promise<WritersReport> {
   const members = survey ?? (await surveyMembers(client));
   const { answers, gaps } = await askEach(
     client,
     members,
     Usage.listWriters,
-    {},
+    { sinceStart },
     "the list of writers",
   );
   const responses = answers.map(({ response }) => response);
   const wantedPrefix = prefix === undefined ? "" : toKey(prefix);
+  const longestMs = Math.max(0, ...responses.map(({ windowMs }) => windowMs));
   const counts = answers.flatMap(({ member, response: { writers, windowMs } }) =>
     writers
       .filter((count) => overlaps(count, wantedPrefix))
-      .map((count) => ({ ...count, member: member.label, windowMs })),
+      // Members start at different times. With one window for all, the rates are in proportion to what was written.
+      .map((count) => ({
+        ...count,
+        member: member.label,
+        windowMs: sinceStart ? longestMs : windowMs,
+      })),
   );
   // Each member forecasts when the quota will be reached. It reports -1 for never, or if it does not know.
   const forecasts = responses.map(({ fullInMs }) => fullInMs).filter((ms) => ms >= 0);
   const isPartial = responses.some((response) => response.isPartial);
   return {
     writers: mergeWriters(counts),
-    windowMs: Math.max(0, ...responses.map(({ windowMs }) => windowMs)),
+    windowMs: longestMs,
     fullInMs: forecasts.length === 0 ? null : Math.min(...forecasts),
     limits: showLimits(
       responses.flatMap(({ limits }) => limits),
       wantedPrefix,
     ),
+    ...(isPartial && { isPartial }),
     gaps: isPartial
       ? [...gaps, "Could not get the clients of other users: that needs the role root."]
       : gaps,
@@ -121,7 +133,8 @@ function rowsOf(client: string, counts: readonly MemberCount[]): Writer[] {
   const withPrefix = counts.filter(({ prefix }) => prefix.length > 0);
   const byPrefix = heaviestFirst(withPrefix, ({ prefix }) => toKey(prefix));
   const topGroups = byPrefix.filter(
-    (group, rank) => rank < PREFIXES_MAX && loadOf(group).weight >= weightMin,
+    (group, rank) =>
+      rank < PREFIXES_MAX && (loadOf(group).weight >= weightMin || loadOf(group).rejected > 0),
   );
   const countsInTopGroups = new Set(topGroups.flat());
   // The row for the rest mixes prefixes, and must have no `mostlyUnder`. With a `lead` of 0, its counts have no vote.
@@ -131,7 +144,7 @@ function rowsOf(client: string, counts: readonly MemberCount[]): Writer[] {
   return [...topGroups, restGroup].flatMap((group) => {
     const [first] = group;
     if (first === undefined) return [];
-    const { writes, bytes, rejected, dominant } = loadOf(group);
+    const { writes, bytes, rejected, rejectedBytes, dominant } = loadOf(group);
     return {
       client,
       prefix: shownKey(first.prefix),
@@ -139,6 +152,7 @@ function rowsOf(client: string, counts: readonly MemberCount[]): Writer[] {
       writesPerSecond: writes,
       bytesPerSecond: bytes,
       rejectedPerSecond: rejected,
+      rejectedBytesPerSecond: rejectedBytes,
       members: [...new Set(group.map(({ member }) => member))].toSorted(byMemberName),
     };
   });
@@ -158,12 +172,13 @@ function heaviestFirst(
 /** Adds up the counts as rates per second. */
 function loadOf(counts: readonly MemberCount[]): WriteLoad {
   const load = new WriteLoad();
-  for (const { writes, bytes, rejected, inner, lead, windowMs } of counts) {
+  for (const { writes, bytes, rejected, rejectedBytes, inner, lead, windowMs } of counts) {
     const seconds = Math.max(WINDOW_MS_MIN, windowMs) / 1000;
     load.add({
       writes: writes / seconds,
       bytes: bytes / seconds,
       rejected: rejected / seconds,
+      rejectedBytes: rejectedBytes / seconds,
       inner: toKey(inner),
       lead: lead / seconds,
     });

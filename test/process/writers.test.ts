@@ -101,7 +101,7 @@ describe("writers", { concurrency: true }, () => {
         await kv.put("/full/1", "", { keepValue: true });
         const large = kv.txn().do(op.put("/large/1", Buffer.alloc(200_000)), op.delete("/full/1"));
         await assert.rejects(large.commit(), /space exceeded/);
-        const { writers } = await client.call(Usage.listWriters, {}, "local");
+        const { writers } = await client.call(Usage.listWriters, { sinceStart: false }, "local");
         const byPrefix = [...Map.groupBy(writers, ({ prefix }) => toKey(prefix))];
         const sums = byPrefix.map(([prefix, counts]) => [
           prefix,

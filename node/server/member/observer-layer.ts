@@ -47,10 +47,11 @@ export class ObserverLayer {
       services;
     const events = new EventRecord(replica.dataDir.eventsPath, replica.logger);
     const watched = { health, integrity, logTimes, memory, sourceReader, states, successor, watch };
-    const recorder = new Recorder({ replica, events, logins: authenticator.passwords, ...watched });
+    const writers = new Writers(performance.now(), (key) => replica.machine.store.sizeOf(key));
+    const logins = authenticator.passwords;
+    const recorder = new Recorder({ replica, events, writers, logins, ...watched });
     const holders = new LeaseHolders({ replica, events });
     const usage = new Usage(replica);
-    const writers = new Writers(performance.now(), (key) => replica.machine.store.sizeOf(key));
     this.events = events;
     this.recorder = recorder;
     this.holders = holders;

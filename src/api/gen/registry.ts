@@ -1387,6 +1387,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"used_bytes","property":"usedBytes","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   WritersRequest: defineMessage("quorate.WritersRequest", writersRequest, encodeWritersRequest, decodeWritersRequest, [
+    {"name":"since_start","property":"sinceStart","number":1,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   WritersResponse: defineMessage("quorate.WritersResponse", writersResponse, encodeWritersResponse, decodeWritersResponse, [
     {"name":"header","property":"header","number":1,"type":"message","typeName":"ResponseHeader","repeated":false,"id":false,"oneof":null},
@@ -1407,6 +1408,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"inner","property":"inner","number":8,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"lead","property":"lead","number":9,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"rejected","property":"rejected","number":10,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"rejected_bytes","property":"rejectedBytes","number":11,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   UsageCount: defineMessage("quorate.UsageCount", usageCount, encodeUsageCount, decodeUsageCount, [
     {"name":"unix_ms","property":"unixMs","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},

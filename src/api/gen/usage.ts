@@ -315,14 +315,19 @@ export function decodePrefixLimitState(buffer: Uint8Array, start = 0, end: numbe
 }
 
 export interface WritersRequest {
+  /** Asks for the writes since the member started, instead of those of the last minute. */
+  sinceStart: boolean;
 }
 
 export function writersRequest(init: Partial<WritersRequest> | null = null): WritersRequest {
-  const m: WritersRequest = {};
+  const m: WritersRequest = { sinceStart: false };
   return init === null ? m : Object.assign(m, init);
 }
 
-export function appendWritersRequest(_w: Writer, _m: WritersRequest): void {
+export function appendWritersRequest(w: Writer, m: WritersRequest): void {
+  if (m.sinceStart) {
+    w.bool(8, m.sinceStart);
+  }
 }
 
 export function encodeWritersRequest(m: WritersRequest): Uint8Array {
@@ -331,12 +336,16 @@ export function encodeWritersRequest(m: WritersRequest): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_WritersRequest: ReadonlySet<number> = new Set([]);
+const KNOWN_WritersRequest: ReadonlySet<number> = new Set([1]);
 
 export function mergeWritersRequest(r: Reader, m: WritersRequest): WritersRequest {
   while (r.at < r.end) {
     const tag = r.tag();
     switch (tag) {
+      case 8: {
+        m.sinceStart = r.bool();
+        break;
+      }
       default:
         r.skip(tag, KNOWN_WritersRequest);
     }
@@ -469,14 +478,18 @@ export interface WriterCount {
   lead: number;
   /** The puts that were rejected for lack of space. They are part of `writes` and `bytes`. */
   rejected: number;
+  rejectedBytes: number;
 }
 
 export function writerCount(init: Partial<WriterCount> | null = null): WriterCount {
-  const m: WriterCount = { host: "", user: "", program: "", isOthers: false, prefix: EMPTY, writes: 0, bytes: 0, inner: EMPTY, lead: 0, rejected: 0 };
+  const m: WriterCount = { host: "", user: "", program: "", isOthers: false, prefix: EMPTY, writes: 0, bytes: 0, inner: EMPTY, lead: 0, rejected: 0, rejectedBytes: 0 };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendWriterCount(w: Writer, m: WriterCount): void {
+  if (m.rejectedBytes !== 0) {
+    w.int(88, m.rejectedBytes);
+  }
   if (m.rejected !== 0) {
     w.int(80, m.rejected);
   }
@@ -515,7 +528,7 @@ export function encodeWriterCount(m: WriterCount): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_WriterCount: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
+const KNOWN_WriterCount: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
 
 export function mergeWriterCount(r: Reader, m: WriterCount): WriterCount {
   while (r.at < r.end) {
@@ -559,6 +572,10 @@ export function mergeWriterCount(r: Reader, m: WriterCount): WriterCount {
       }
       case 80: {
         m.rejected = r.int64();
+        break;
+      }
+      case 88: {
+        m.rejectedBytes = r.int64();
         break;
       }
       default:

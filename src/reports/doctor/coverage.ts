@@ -143,6 +143,8 @@ function uncheckedOf({ name, obstacle }: Subject, evidence: Evidence): Unchecked
   );
   return [...byReason].flatMap(([reason, members]) => {
     if (reason === null) return [];
-    return { subject: name, reason: REASONS[reason](list(members.map((one) => one.name))) };
+    const text = REASONS[reason](list(members.map((one) => one.name)));
+    const lacksSamples = reason === "fewWrites" || reason === "fewTrips";
+    return { subject: name, reason: text, ...(lacksSamples && { lacksSamples }) };
   });
 }

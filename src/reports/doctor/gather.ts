@@ -246,7 +246,7 @@ async function gatherWithoutLogin(
     alarms: [],
     events: [],
     hashes: null,
-    uncompared: "the login failed",
+    uncompared: hasNoMetrics ? "no member answered" : "the members could not be listed",
     growth: null,
   };
   return {

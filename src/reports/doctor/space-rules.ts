@@ -6,13 +6,15 @@
 import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
 import { countedTowardQuota } from "../quota.ts";
-import { NEAR_FULL_MS } from "../usage-report.ts";
-import { ADVICE } from "./advice.ts";
+import { NEAR_FULL_MS, type UsageFigures } from "../usage-report.ts";
 import type { Evidence, LimitUse, MemberEvidence } from "./evidence.ts";
 import { type Fault, ongoingPeriod, periodOfAlarm } from "./fault.ts";
 
 /** A member is near its quota from this share on. */
 const QUOTA_SHARE = 0.8;
+/** Below this share, a store has room however small its quota is. Above it, the largest usual request must still fit. */
+const ROOMY_SHARE = 0.5;
+const REQUEST_BYTES = 1.5 * 1024 * 1024;
 /** Growth is a problem if it reaches the quota within this time. It is a warning within `NEAR_FULL_MS`, which is longer. */
 const FULL_PROBLEM_MS = 900_000;
 /** A prefix is near its size limit from this share on. The Prometheus alert has the same threshold. */
@@ -48,6 +50,46 @@ export function membersNearQuota({ members, alarms }: Evidence): MemberEvidence[
     );
 }
 
+/** Whether the store has been cleaned up, or the quota raised, so that only the alarm NOSPACE still rejects writes. */
+export function isOnlyAlarmLeft({ members, alarms }: Evidence): boolean {
+  const hasRoom = (member: MemberEvidence): boolean => {
+    const [share, quotaBytes] = [quotaShareOf(member), member.status?.quotaBytes ?? 0];
+    const fitsRequest = quotaBytes - quotaUsedBy(member) > REQUEST_BYTES;
+    return quotaBytes > 0 && share < (fitsRequest ? QUOTA_SHARE : ROOMY_SHARE);
+  };
+  return alarms.some(({ type }) => type === "nospace") && members.every(hasRoom);
+}
+
+/** Returns the advice for a full or nearly full store, beginning with the step that frees the most. `total` is null if unknown. */
+export function quotaRemedy(evidence: Evidence, total: UsageFigures | null): string {
+  if (isOnlyAlarmLeft(evidence))
+    return "The store has room again, so only the alarm is left. Run `quorate ctl alarm disarm`.";
+  const [fullest] = membersNearQuota(evidence);
+  const usedBytes = fullest?.status?.usedBytes ?? 0;
+  const unusedBytes = fullest === undefined ? 0 : quotaUsedBy(fullest) - usedBytes;
+  const liveBytes = total?.liveBytes ?? usedBytes;
+  // Reading the keys of etcd shows only the current versions, so the rest of its data is taken for history.
+  const historyBytes = total?.historyBytes ?? Math.max(0, usedBytes - liveBytes);
+  const hasAlarm = evidence.alarms.some(({ type }) => type === "nospace");
+  const disarm = hasAlarm ? " Then disarm the alarm." : "";
+  const rest =
+    "If that is not enough, delete keys or raise --quota-backend-bytes (docs/disk-space.md).";
+  if (unusedBytes > Math.max(liveBytes, historyBytes))
+    return `Defragment, which frees ${size(unusedBytes)}.${disarm} ${rest}`;
+  if (historyBytes > liveBytes) {
+    const automatic = evidence.members.some(({ vitals }) => vitals?.keepsAllHistory)
+      ? " Automatic compaction is off: set --auto-compaction-retention, unless a client such as Kubernetes compacts."
+      : "";
+    return `Compact and defragment, which frees ${size(historyBytes)} of old versions.${disarm} ${rest}${automatic}`;
+  }
+  const finish = hasAlarm ? "compact, defragment, and disarm the alarm" : "compact and defragment";
+  const history =
+    total === null
+      ? "`quorate ctl usage` shows what fills the store"
+      : `A compaction alone frees only ${size(historyBytes)}`;
+  return `Delete what is not needed, and stop a client that writes too much, or raise --quota-backend-bytes. Then ${finish}. ${history} (docs/disk-space.md).`;
+}
+
 /** Reports a quota that is reached or near. All members have the same data, so this is at most one finding. */
 function quotaFaults(evidence: Evidence): Fault[] {
   const alarm = evidence.alarms.find(({ type }) => type === "nospace");
@@ -70,18 +112,15 @@ function quotaFaults(evidence: Evidence): Fault[] {
   ];
   const member = nearQuota?.name ?? alarm?.member ?? null;
   const fault = { kind: "quota", member, cause: sentences.filter(Boolean).join(" ") } as const;
-  const compaction = evidence.members.some(({ vitals }) => vitals?.keepsAllHistory)
-    ? "Automatic compaction is off, so old versions fill the store: set --auto-compaction-retention, unless a client such as Kubernetes compacts. "
-    : "";
   if (alarm !== undefined) {
     const effect = "The cluster rejects puts and new leases until the alarm is disarmed.";
-    const remedy = `${compaction}Delete what is not needed, and stop a client that writes too much. Then compact, defragment, and disarm the alarm. Or raise --quota-backend-bytes (docs/disk-space.md).`;
+    const remedy = quotaRemedy(evidence, null);
     return [
       { ...periodOfAlarm(evidence, "nospace"), ...fault, severity: "problem", effect, remedy },
     ];
   }
   if (!isFullSoon) {
-    const remedy = compaction + ADVICE.quota[1];
+    const remedy = quotaRemedy(evidence, null);
     return [{ ...ongoingPeriod(evidence), ...fault, severity: "warning", remedy }];
   }
   const severity = fullInMs <= FULL_PROBLEM_MS ? "problem" : "warning";

@@ -2,7 +2,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Writers } from "../../../../node/recorder/writers.ts";
-import { busiestWriters, prefixTextOf } from "../../../../src/reports/writers-report.ts";
+import {
+  acceptedBytesPerSecond,
+  busiestWriters,
+  prefixTextOf,
+} from "../../../../src/reports/writers-report.ts";
 import { mergeWriters } from "../../../../src/reports/writers.ts";
 import { callFrom, PUT_REPLY, putOf } from "../../../support/writes.ts";
 
@@ -130,6 +134,29 @@ describe("the count of writers", () => {
     for (let at = 0; at < 5_000; at++) counted.putAs(`job-${at}`, "10.0.0.1:1", "/jobs/key");
     assert.ok(counted.writers.counts().length <= 66);
     assert.equal(counted.rows()[0]?.[1], "/jobs/");
+  });
+
+  it("keeps what each client has stored since the start, apart from what was rejected", () => {
+    const counted = new Counted();
+    const { writers } = counted;
+    for (let second = 1; second <= 300; second++) {
+      if (second <= 100) counted.put("10.0.0.1:1", "/fill/k", 93);
+      else writers.onNoSpace(writers.intentOf(callFrom("10.0.0.2:1"), "", putOf("/fill/k", 993)));
+      writers.tick(second * 1000);
+    }
+    const counts = writers.counts({ sinceStart: true });
+    const rows = mergeWriters(counts.map((one) => ({ ...one, member: "m0", windowMs: 1_000 })));
+    assert.deepEqual(
+      rows.map((row) => [
+        row.client.split(" ")[0],
+        row.writesPerSecond,
+        acceptedBytesPerSecond(row),
+      ]),
+      [
+        ["10.0.0.2", 200, 0],
+        ["10.0.0.1", 100, 10_000],
+      ],
+    );
   });
 
   it("forgets a write after a minute", () => {

@@ -7,6 +7,7 @@ import { type DiskFigures, judgeDisk } from "../../../../src/reports/doctor/disk
 import type { Evidence, MemberEvidence, Status } from "../../../../src/reports/doctor/evidence.ts";
 import { byCallersClock } from "../../../../src/reports/doctor/gather.ts";
 import { judge } from "../../../../src/reports/doctor/judge.ts";
+import { quotaRemedy } from "../../../../src/reports/doctor/space-rules.ts";
 import { readingsOf } from "../../../../src/reports/doctor/metrics.ts";
 import type { ShownEvent } from "../../../../src/reports/events-report.ts";
 import { assertUnchecked, named } from "../../../support/doctor.ts";
@@ -195,14 +196,36 @@ it("a member that is not ready is a finding, and a learner only if it is an endp
   assert.deepEqual(withThird({ isLearner: true }), []);
 });
 
-it("the remedy for NOSPACE begins with automatic compaction if that is off", () => {
-  const remedy = (keepsAllHistory: boolean): string => {
-    const members = [{ ...healthy("a"), vitals: { ...vitalsOf("a"), keepsAllHistory } }];
-    const alarms = [{ member: "a", type: "nospace" } as const];
-    return judge(evidence([], { members, alarms })).findings[0]?.remedy ?? "";
+describe("the remedy for NOSPACE", () => {
+  const full = (sizes: object, keepsAllHistory = true) => {
+    const status = { ...healthy("a").status, storeBytes: 99, usedBytes: 99, ...sizes };
+    const members = [{ ...healthy("a"), status, vitals: { ...vitalsOf("a"), keepsAllHistory } }];
+    return evidence([], { members, alarms: [{ member: "a", type: "nospace" }] });
   };
-  assert.match(remedy(true), /^Automatic compaction is off.*--auto-compaction-retention/);
-  assert.doesNotMatch(remedy(false), /Automatic/);
+
+  it("begins with the step that frees the most", () => {
+    const [mostlyLive, mostlyOld] = [
+      { liveBytes: 90, historyBytes: 9 },
+      { liveBytes: 9, historyBytes: 90 },
+    ];
+    assert.match(quotaRemedy(full({}), mostlyLive), /^Delete .* frees only 9 B/);
+    assert.doesNotMatch(quotaRemedy(full({}), mostlyLive), /Automatic/);
+    assert.match(quotaRemedy(full({}), mostlyOld), /^Compact .* 90 B.*--auto-compaction-retention/);
+    assert.doesNotMatch(quotaRemedy(full({}, false), mostlyOld), /Automatic/);
+    assert.match(quotaRemedy(full({ usedBytes: 20 }), null), /^Defragment, which frees 79 B/);
+  });
+
+  it("does not blame old versions without having counted them", () => {
+    assert.doesNotMatch(judge(full({})).findings[0]?.remedy ?? "", /old versions/);
+  });
+
+  it("is only to disarm the alarm once every member is known to have room", () => {
+    const isOnlyStep = (sizes: object): boolean =>
+      /only the alarm is left/.test(judge(full(sizes)).findings[0]?.remedy ?? "");
+    const cases = [{ storeBytes: 10 }, { storeBytes: 75 }, { storeBytes: 10, quotaBytes: 0 }];
+    assert.deepEqual(cases.map(isOnlyStep), [true, false, false]);
+    assert.ok(isOnlyStep({ storeBytes: 75e6, quotaBytes: 100e6 }));
+  });
 });
 
 it("a cut goes on between the answers of a link that does not stay up, and may be the MTU", () => {

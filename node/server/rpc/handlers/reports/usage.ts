@@ -6,6 +6,7 @@
 import { API_ERRORS, type ApiError } from "../../../../../src/api/api-errors.ts";
 import {
   decodeUsageRequest,
+  decodeWritersRequest,
   encodeUsageResponse,
   encodeWritersResponse,
   type PrefixLimitState,
@@ -14,6 +15,7 @@ import {
   UsageGrouping,
   type UsageRequest,
   type WriterCount,
+  type WritersRequest,
 } from "../../../../../src/api/gen/usage.ts";
 import type { Interval } from "../../../../../src/auth/permission.ts";
 import { fromKey, type Key, prefixEnd, toKey } from "../../../../../src/base/bytes.ts";
@@ -78,13 +80,15 @@ export const count: Unary<ReportContext> = (context, call, message, principal) =
  *
  * `fullInMs` is -1 if there is no forecast that the user may see.
  */
-export const listWriters: Unary<ReportContext> = (context, call, _message, principal) => {
-  answerInSlot(context, call, () => replyWithWriters(context, call, principal));
+export const listWriters: Unary<ReportContext> = (context, call, message, principal) => {
+  const request = decodeWritersRequest(message);
+  answerInSlot(context, call, () => replyWithWriters(context, call, request, principal));
 };
 
 function replyWithWriters(
   context: ReportContext,
   call: UnaryCall,
+  request: WritersRequest,
   principal: Principal | null,
 ): void {
   const { replica, writers, usage } = context;
@@ -99,8 +103,10 @@ function replyWithWriters(
   call.reply(
     encodeWritersResponse({
       header: headerOf(replica, machine.store.revision),
-      writers: writers.counts().flatMap(visiblePart),
-      windowMs: Math.round(performance.now() - writers.sinceMs),
+      writers: writers.counts(request).flatMap(visiblePart),
+      windowMs: Math.round(
+        performance.now() - (request.sinceStart ? writers.startedMs : writers.sinceMs),
+      ),
       isPartial: !isRoot,
       fullInMs: seesAllKeys ? (usage.forecast?.fullInMs ?? -1) : -1,
       limits: readableLimits(context, principal),
@@ -164,7 +170,7 @@ async function replyWithCount(
   // since `earlierCount`. The quota applies to all keys, so a request with a prefix takes the trend from the last periodic count.
   const countOfAllKeys = prefix === "" ? currentCount : usage.last;
   const trend = trendOf(replica, countOfAllKeys, earlierCount);
-  const forecast = seesAllKeys ? soonest([usage.forecast, trend]) : null;
+  const forecast = seesAllKeys && !usage.isFull ? soonest([usage.forecast, trend]) : null;
   call.reply(
     encodeUsageResponse({
       header: headerOf(replica, replica.machine.store.revision),
