@@ -8,12 +8,13 @@ import { type KnownLeases, readLevel } from "../../src/reports/key-tree.ts";
 import { readEndedLeases, readLeases } from "../../src/reports/leases.ts";
 import { readLocks } from "../../src/reports/locks.ts";
 import { readOverview } from "../../src/reports/overview.ts";
-import { fromPrintable } from "../../src/reports/report.ts";
-import { readCountedUsage, readUsage } from "../../src/reports/usage.ts";
+import { fromPrintable, type Report } from "../../src/reports/report.ts";
+import { readCountedUsage, readUsage, type UsageOptions } from "../../src/reports/usage.ts";
 import type { UsageBy } from "../../src/reports/usage-report.ts";
 import { readWatchers } from "../../src/reports/watchers.ts";
 import { readWriters } from "../../src/reports/writers.ts";
 import type { Routes, Versions } from "./api.ts";
+import type { Rights } from "./rights.ts";
 import type { Values } from "./values.ts";
 
 const ROWS_MAX = 500;
@@ -21,8 +22,6 @@ const USAGE_ROWS = 100;
 const VERSIONS_MAX = 50;
 /** Limits the bytes of one page of versions, because a member sends the value of each version that it lists. */
 const VERSIONS_BYTES_MAX = 4 * 1024 * 1024;
-/** A count of the usage is reused until it is this old. Each count costs a member processor time, and a page asks repeatedly. */
-const USAGE_AGE_MS = 30_000;
 /** How far back a report looks if the query has no `since`. */
 const PERIOD_DEFAULT_MS = 86_400_000;
 
@@ -44,6 +43,7 @@ export interface Viewer {
 export interface Sources extends Viewer {
   readonly values: Values;
   readonly leases: KnownLeases;
+  readonly rights: Rights;
 }
 
 interface Request extends Sources {
@@ -58,36 +58,54 @@ type Answers = {
 };
 
 const ANSWERS: Answers = {
+  login: () => Promise.resolve(null),
   overview: ({ client }) => readOverview(client),
   vitals: ({ client }) => readEvents(client, { vitalsOnly: true }),
   findings: ({ client, tls, signal }, { sinceUnixMs }) =>
     diagnose(client, { sinceUnixMs, tls, signal }),
   events: ({ client }, { sinceUnixMs }) => readEvents(client, { sinceUnixMs, limit: ROWS_MAX }),
-  keys: ({ client, user, leases, signal }, query) =>
+  keys: async ({ client, rights, leases, signal }, query) =>
     readLevel(client, {
       prefix: query.bytes("prefix"),
       from: query.bytes("from"),
-      user,
+      readable: await rights.within(query.bytes("prefix")),
       leases,
       signal,
     }),
   value: ({ values, signal }, { key }) => values.current(key, signal),
   history: (request, query) => listVersions(request, query.key, query.number("before")),
   version: ({ values, signal }, { key, revision }) => values.version(key, revision, signal),
-  usage: ({ client, signal }, query) => {
-    const chosen = { prefix: query.bytes("prefix"), by: query.by, sinceUnixMs: query.sinceUnixMs };
-    const options = { ...chosen, limit: USAGE_ROWS, maxAgeMs: USAGE_AGE_MS, signal };
-    return readCountedUsage(client, options);
-  },
-  usageScan: ({ client, signal }, query) =>
-    readUsage(client, { prefix: query.bytes("prefix"), by: query.by, limit: USAGE_ROWS, signal }),
+  usage: async (request, query) =>
+    readCountedUsage(request.client, await usageOptions(request, query)),
+  usageScan: async (request, query) =>
+    readUsage(request.client, await usageOptions(request, query)),
   writers: ({ client }, query) => readWriters(client, { prefix: query.bytes("prefix") }),
-  leases: ({ client }) => readLeases(client, { limit: ROWS_MAX }),
-  endedLeases: ({ client }, { sinceUnixMs }) =>
-    readEndedLeases(client, { sinceUnixMs, limit: ROWS_MAX }),
-  locks: ({ client }, query) => readLocks(client, { prefix: query.bytes("prefix") }),
-  watchers: ({ client }) => readWatchers(client, { limit: ROWS_MAX }),
+  leases: (request, { leaseIds: ids }) =>
+    asPermitted(request, readLeases(request.client, { limit: ROWS_MAX, ids })),
+  endedLeases: (request, { sinceUnixMs }) =>
+    asPermitted(request, readEndedLeases(request.client, { sinceUnixMs, limit: ROWS_MAX })),
+  locks: (request, query) =>
+    asPermitted(request, readLocks(request.client, { prefix: query.bytes("prefix") })),
+  watchers: (request) => asPermitted(request, readWatchers(request.client, { limit: ROWS_MAX })),
 };
+
+/** Members silently leave out the leases, locks, and watchers of keys that the user may not read. This adds a gap for those. */
+async function asPermitted<Listed extends Report>(
+  { rights }: Request,
+  reading: Promise<Listed>,
+): Promise<Listed> {
+  const [report, isLimited] = await Promise.all([reading, rights.isLimited()]);
+  const gap = "What this user has no permission to see is not listed.";
+  return isLimited ? { ...report, gaps: [...report.gaps, gap] } : report;
+}
+
+async function usageOptions({ rights, signal }: Request, query: Query): Promise<UsageOptions> {
+  const prefix = query.bytes("prefix");
+  // Choosing the grouping takes reads of the whole prefix.
+  const mayReadAll = (await rights.within(prefix)) === null && !rights.isUnknown;
+  const by = mayReadAll ? query.by : (query.by ?? "prefix");
+  return { prefix, by, sinceUnixMs: query.sinceUnixMs, limit: USAGE_ROWS, signal };
+}
 
 export function isRoute(name: string): name is keyof Routes {
   return Object.hasOwn(ANSWERS, name);
@@ -97,10 +115,10 @@ export function isRoute(name: string): name is keyof Routes {
 export async function answer(
   name: keyof Routes,
   sources: Sources,
-  query: URLSearchParams,
+  query: Query,
   signal: AbortSignal,
 ): Promise<unknown> {
-  return await ANSWERS[name]({ ...sources, signal }, new Query(query));
+  return await ANSWERS[name]({ ...sources, signal }, query);
 }
 
 /**
@@ -123,21 +141,28 @@ async function listVersions(
     const isOldest = at === report.versions.length - 1 && report.nextBeforeRevision === null;
     const isDeletion = version.kind === "deleted";
     // If the oldest known change is a deletion, the version that it deleted was compacted, and cannot be restored.
-    if (isDeletion && isOldest) return { ...version, undoCommand: null };
+    const withoutCommand = { ...version, undoCommand: null, mayDropLease: false };
+    if (isDeletion && isOldest) return withoutCommand;
     // On a later page, the change after the first entry is the last entry of the previous page, at `beforeRevision`.
     const nextChangeRevision = report.versions[at - 1]?.revision ?? beforeRevision;
     // The revision that deleted or replaced the version to restore; null for the current version.
     const endRevision = isDeletion ? version.revision : nextChangeRevision;
-    if (!endRevision) return { ...version, undoCommand: null };
+    if (!endRevision) return withoutCommand;
     // Undoing the key's latest change replaces no value if that change is a deletion.
     const overwrites = !(isDeletion && isNewest);
-    return { ...version, undoCommand: undoCommand(report.key.text, endRevision - 1, overwrites) };
+    // The version before a deletion may be on the next page, and its lease is then not known.
+    const mayDropLease = (isDeletion ? report.versions[at + 1] : version)?.lease !== null;
+    const plain = undoCommand(report.key.text, endRevision - 1, overwrites);
+    const command = mayDropLease
+      ? plain.replace(/ undo(?= --revision=)/, "$& --drop-leases")
+      : plain;
+    return { ...version, undoCommand: command, mayDropLease };
   });
   return { ...report, versions };
 }
 
 /** The parameters in the URL of a request. Reading an invalid one throws a "configuration" error. */
-class Query {
+export class Query {
   readonly #parameters: URLSearchParams;
 
   constructor(parameters: URLSearchParams) {
@@ -158,6 +183,16 @@ class Query {
     const revision = this.number("revision");
     if (revision !== null) return revision;
     throw new QuorateError("configuration", "the query names no revision");
+  }
+
+  get leaseIds(): bigint[] {
+    const id = this.#parameters.get("id");
+    if (id === null) return [];
+    if (/^-?[\da-f]{1,16}$/i.test(id))
+      return [
+        BigInt.asIntN(64, (id.startsWith("-") ? -1n : 1n) * BigInt(`0x${id.replace("-", "")}`)),
+      ];
+    throw new QuorateError("configuration", `id=${id} is not a lease ID in hexadecimal`);
   }
 
   get by(): UsageBy | undefined {

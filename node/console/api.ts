@@ -2,6 +2,8 @@
  * What the console's pages may ask its server: `GET /api/NAME?QUERY` with `Authorization: Bearer TOKEN`. The token is in the
  * query of the address that the command prints. Keys and prefixes in queries are the `text` of a `ShownKey`, and times are
  * milliseconds since 1970.
+ *
+ * Two answers are not JSON: that of `changes` (see `ChangeLine`), and that of `bytes?key=&revision=`, which is the exact value.
  */
 import type { Diagnosis } from "../../src/reports/doctor-report.ts";
 import type { EventsReport } from "../../src/reports/events-report.ts";
@@ -14,12 +16,17 @@ import type { UsageBy, UsageReport } from "../../src/reports/usage-report.ts";
 import type { ShownValue } from "../../src/reports/shown-value.ts";
 import type { WritersReport } from "../../src/reports/writers-report.ts";
 
+/** A call that a member has denied is repeated only after this pause. The doctor warns of a client that fails more often. */
+export const DENIED_PAUSE_MS = 180_000;
+
 interface Route<Query, Answer> {
   readonly query: Query;
   readonly answer: Answer;
 }
 
 export interface Routes {
+  /** Only checks the token. */
+  readonly login: Route<object, null>;
   readonly overview: Route<object, Overview>;
   /** The members' current counters and figures. The report has no events. */
   readonly vitals: Route<object, EventsReport>;
@@ -38,7 +45,8 @@ export interface Routes {
   /** Reads all keys if the member cannot count them. That is costly, so a page may ask for it only when the user clicks. */
   readonly usageScan: Route<{ prefix: string; by?: UsageBy }, UsageReport>;
   readonly writers: Route<{ prefix: string }, WritersReport>;
-  readonly leases: Route<object, Leases>;
+  /** With `id`, in hexadecimal, lists only that lease. */
+  readonly leases: Route<{ id?: string }, Leases>;
   readonly endedLeases: Route<{ since?: number }, EndedLeases>;
   readonly locks: Route<{ prefix?: string }, Locks>;
   readonly watchers: Route<object, Watchers>;
@@ -64,6 +72,8 @@ export interface ListedVersion extends Omit<KeyVersion, "value" | "diff"> {
    * the version to restore was compacted.
    */
   readonly undoCommand: string | null;
+  /** Whether the version to restore may have had a lease. If that lease has ended, the command writes the key without one. */
+  readonly mayDropLease: boolean;
 }
 
 export interface OpenedVersion {
@@ -80,7 +90,8 @@ export interface Failure {
 }
 
 /**
- * One line of the answer to `GET /api/changes?prefix=`. At most four lines are sent per second. The first line has no changes.
+ * One line of the answer to `GET /api/changes?prefix=` or `?key=`. At most four lines are sent per second. The first line has
+ * no changes. If the watch is interrupted, the last line is a failure.
  */
 export type ChangeLine =
   | {

@@ -14,11 +14,12 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { isSameSecret } from "../../src/base/secrets.ts";
 import { toClientError } from "../../src/client/error.ts";
 import { KnownLeases } from "../../src/reports/key-tree.ts";
-import { fromPrintable, printable } from "../../src/reports/report.ts";
-import { answer, isRoute, type Sources, type Viewer } from "./answers.ts";
+import { printable } from "../../src/reports/report.ts";
+import { answer, isRoute, Query, type Sources, type Viewer } from "./answers.ts";
 import type { Failure } from "./api.ts";
 import { type Asset, loadAssets } from "./assets.ts";
 import { sendChanges } from "./changes.ts";
+import { DeniedError, Rights } from "./rights.ts";
 import { UndecodedError, Values } from "./values.ts";
 
 const API_PREFIX = "/api/";
@@ -37,6 +38,11 @@ const HEADERS = {
   "x-content-type-options": "nosniff",
   "referrer-policy": "no-referrer",
   "cache-control": "no-store",
+};
+/** Keep a browser from rendering a stored value. */
+const DOWNLOAD_HEADERS = {
+  "content-type": "application/octet-stream",
+  "content-disposition": "attachment",
 };
 
 export class ConsoleServer implements AsyncDisposable {
@@ -58,7 +64,8 @@ export class ConsoleServer implements AsyncDisposable {
 
   private constructor(viewer: Viewer, assets: ReadonlyMap<string, Asset>) {
     const values = new Values(viewer.client, viewer.showsSecrets);
-    this.#sources = { ...viewer, values, leases: new KnownLeases() };
+    const rights = new Rights(viewer.client, viewer.user);
+    this.#sources = { ...viewer, values, leases: new KnownLeases(), rights };
     this.#assets = assets;
   }
 
@@ -95,7 +102,7 @@ export class ConsoleServer implements AsyncDisposable {
     try {
       await this.#answer(
         url.pathname.slice(API_PREFIX.length),
-        url.searchParams,
+        new Query(url.searchParams),
         response,
         browserLeft.signal,
       );
@@ -106,26 +113,40 @@ export class ConsoleServer implements AsyncDisposable {
 
   async #answer(
     name: string,
-    query: URLSearchParams,
+    query: Query,
     response: ServerResponse,
     signal: AbortSignal,
   ): Promise<void> {
-    if (isRoute(name)) {
-      if (this.#requests >= REQUESTS_MAX)
-        return fail(response, 503, `the console is busy with ${REQUESTS_MAX} other requests`);
-      this.#requests++;
-      const answered = answer(name, this.#sources, query, signal).finally(() => this.#requests--);
-      return sendJson(response, 200, await answered);
+    const key = query.bytes("key");
+    if (key.length > 0) await this.#sources.rights.requireKey(key);
+    if (name === "changes") return await this.#watch(query, response, signal);
+    if (name !== "bytes" && !isRoute(name)) return fail(response, 404, "no such route");
+    if (this.#requests >= REQUESTS_MAX)
+      return fail(response, 503, `the console is busy with ${REQUESTS_MAX} other requests`);
+    this.#requests++;
+    try {
+      if (name !== "bytes")
+        return sendJson(response, 200, await answer(name, this.#sources, query, signal));
+      const value = await this.#sources.values.bytes(query.key, query.revision, signal);
+      if (value === null) return fail(response, 404, "the store no longer has this version");
+      response.writeHead(200, DOWNLOAD_HEADERS).end(value);
+    } finally {
+      this.#requests--;
     }
-    if (name !== "changes") return fail(response, 404, "no such route");
+  }
+
+  async #watch(query: Query, response: ServerResponse, signal: AbortSignal): Promise<void> {
+    const [key, prefix] = [query.bytes("key"), query.bytes("prefix")];
+    if (key.length === 0) await this.#sources.rights.requirePrefix(prefix);
     if (this.#watches >= WATCHES_MAX)
       return fail(
         response,
         429,
         `${WATCHES_MAX} tabs already show live changes. Close one of them`,
       );
-    const prefix = fromPrintable(query.get("prefix") ?? "");
-    await using watch = this.#sources.client.watch({ prefix }, { signal });
+    // A watch that resumed would hide an outage from the page, and after a restore, it would wait for a revision in the future.
+    const options = { signal, resume: false };
+    await using watch = this.#sources.client.watch(key.length > 0 ? key : { prefix }, options);
     this.#watches++;
     try {
       // Without a leader, the client would keep trying in silence. The page shows the error, and asks again.
@@ -148,7 +169,7 @@ export class ConsoleServer implements AsyncDisposable {
 function statusOf(thrown: unknown): number {
   if (thrown instanceof QuorateError && thrown.code === "configuration") return 400;
   if (thrown instanceof UndecodedError) return 422;
-  return toClientError(thrown).is("permissionDenied") ? 403 : 502;
+  return thrown instanceof DeniedError || toClientError(thrown).is("permissionDenied") ? 403 : 502;
 }
 
 /** Sends an error. If a stream of changes has already begun, the error becomes its last line. */

@@ -3,13 +3,17 @@
  * answer other requests meanwhile.
  */
 import { once } from "node:events";
+import { isDeepStrictEqual } from "node:util";
 import { Worker } from "node:worker_threads";
+import type { KeyValue } from "../../src/api/gen/mvcc.ts";
 import { hex16 } from "../../src/base/hex.ts";
 import { TaskQueue } from "../../src/base/task-queue.ts";
 import { THREAD_FLAGS, threadScript } from "../../src/base/thread-script.ts";
-import type { Client, KeyValue } from "../../src/client/client.ts";
+import type { Client } from "../../src/client/client.ts";
 import { readStoredChanges } from "../../src/reports/key-changes.ts";
+import { uncompressed } from "../../src/reports/kubernetes/compression.ts";
 import type { OpenedVersion, StoredValue } from "./api.ts";
+import { DeniedError } from "./rights.ts";
 import type { ValueTask } from "./value-thread.ts";
 
 /** There is one thread for values up to this size and one for larger values, so that small values never wait for large ones. */
@@ -24,10 +28,10 @@ export class Values implements AsyncDisposable {
   readonly #smallDecoder = new Decoder();
   readonly #largeDecoder = new Decoder();
   /**
-   * The most recently decoded values, newest last. A page polls its key, and the value is read and decoded again only if it
-   * changed.
+   * The most recently decoded values, newest last. A page polls its key, and the value is decoded again only if it changed. The
+   * whole row is compared, because a revision can recur with another value after a restore.
    */
-  #cache: readonly { readonly key: Uint8Array; readonly stored: StoredValue }[] = [];
+  #cache: readonly { readonly row: KeyValue; readonly stored: StoredValue }[] = [];
 
   constructor(client: Client, showsSecrets: boolean) {
     this.#client = client;
@@ -39,21 +43,15 @@ export class Values implements AsyncDisposable {
    * quorum.
    */
   async current(key: Uint8Array, signal: AbortSignal): Promise<StoredValue | null> {
-    const options = { serializable: true, signal };
-    const [withoutValue] = (await this.#client.kv.range(key, { ...options, keysOnly: true })).rows;
-    if (withoutValue === undefined) return null;
-    const cached = this.#cache.find(
-      (one) =>
-        one.stored.modRevision === withoutValue.modRevision && Buffer.compare(one.key, key) === 0,
-    );
-    if (cached !== undefined) return cached.stored;
-    const row = await this.#client.kv.get(key, options);
+    const row = await this.#client.kv.get(key, { serializable: true, signal });
     if (row === null) return null;
+    const cached = this.#cache.find((one) => isDeepStrictEqual(one.row, row));
+    if (cached !== undefined) return cached.stored;
     const { createRevision, modRevision, version } = row;
     const { value } = await this.#decode(row, null, signal);
     const lease = row.lease === 0n ? null : hex16(row.lease);
     const stored = { value, createRevision, modRevision, version, lease };
-    this.#cache = [...this.#cache, { key, stored }].slice(-CACHED_VALUES_MAX);
+    this.#cache = [...this.#cache, { row, stored }].slice(-CACHED_VALUES_MAX);
     return stored;
   }
 
@@ -65,13 +63,41 @@ export class Values implements AsyncDisposable {
     revision: number,
     signal: AbortSignal,
   ): Promise<OpenedVersion | null> {
-    const lastChangeBefore = async (before: number) =>
-      (await readStoredChanges(this.#client, { key, before, count: 1, signal })).changes[0]?.kv;
-    const row = await lastChangeBefore(revision + 1);
-    // Version 0 is a deletion, and version 1 has no previous value.
-    if (row?.modRevision !== revision || row.version === 0) return null;
-    const previous = row.version === 1 ? undefined : await lastChangeBefore(revision);
+    const row = await this.#writtenAt(key, revision, signal);
+    if (row === null) return null;
+    const previous = row.version === 1 ? null : await this.#lastBefore(key, revision, signal);
     return await this.#decode(row, previous?.value ?? null, signal);
+  }
+
+  /** Returns the exact value that was written at this revision, or null. Rejects if it may hold a hidden Secret. */
+  async bytes(key: Uint8Array, revision: number, signal: AbortSignal): Promise<Uint8Array | null> {
+    const row = await this.#writtenAt(key, revision, signal);
+    if (row === null || this.#showsSecrets) return row?.value ?? null;
+    const { isHidden, format } = (await this.#decode(row, null, signal)).value;
+    if (isHidden || format === "encrypted" || uncompressed(row.value) === null)
+      throw new DeniedError("this value may hold a Secret. Start the console with --show-secrets");
+    return row.value;
+  }
+
+  async #writtenAt(
+    key: Uint8Array,
+    revision: number,
+    signal: AbortSignal,
+  ): Promise<KeyValue | null> {
+    const current = await this.#client.kv.get(key, { serializable: true, signal });
+    if (current?.modRevision === revision) return current;
+    const row = await this.#lastBefore(key, revision + 1, signal);
+    // Version 0 is a deletion.
+    return row?.modRevision === revision && row.version > 0 ? row : null;
+  }
+
+  async #lastBefore(
+    key: Uint8Array,
+    before: number,
+    signal: AbortSignal,
+  ): Promise<KeyValue | null> {
+    const { changes } = await readStoredChanges(this.#client, { key, before, count: 1, signal });
+    return changes[0]?.kv ?? null;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

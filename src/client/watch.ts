@@ -57,6 +57,8 @@ export interface WatchOptions {
    * a long time for a revision with very many events.
    */
   readonly fragments?: boolean | undefined;
+  /** Whether the watch opens another stream if its stream breaks, which it does by default. Otherwise it fails as unavailable. */
+  readonly resume?: boolean | undefined;
   /** The member to use for the whole watch. The default is any member. */
   readonly endpoint?: string | undefined;
 }
@@ -87,6 +89,7 @@ const WATCH_OPTIONS = object<WatchOptions>({
   only: optional(oneOf({ puts: true, deletes: true }, "delete")),
   signal: optional(SIGNAL),
   fragments: nullable(BOOLEAN),
+  resume: nullable(BOOLEAN),
   endpoint: optional(STRING),
 });
 
@@ -259,9 +262,10 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   }
 
   #maybeFailAsBroken(cause: ClientError | null): void {
-    if (this.#onBroken === null || !this.#wasEverCreated) return;
+    const resumes = this.#onBroken === null && this.#options.resume !== false;
+    if (resumes || !this.#wasEverCreated) return;
     const error = interruptedError(cause);
-    if (!this.#closer.signal.aborted) this.#onBroken(error);
+    if (!this.#closer.signal.aborted) this.#onBroken?.(error);
     throw error;
   }
 

@@ -7,9 +7,8 @@
  * and then skipped.
  */
 import { hash } from "node:crypto";
-import { PermissionType } from "../api/gen/auth.ts";
 import { fromKey, type Key, prefixEnd, successor, toKey } from "../base/bytes.ts";
-import { type Client, ClientError, type KeyRange, type KeyValue } from "../client/client.ts";
+import type { Client, KeyRange, KeyValue } from "../client/client.ts";
 import { type Report, type ShownKey, shownKey } from "./report.ts";
 
 const PAGE_ENTRIES_MAX = 500;
@@ -22,6 +21,8 @@ const PAGE_NAME_BYTES_MAX = 256 * 1024;
 const LEASE_LOOKUPS_MS = 1_000;
 const LEASE_LOOKUPS_AT_ONCE = 8;
 const KNOWN_LEASES_MAX = 20_000;
+/** After a restore, a revision can recur with another lease. */
+const KNOWN_LEASES_MS = 60_000;
 
 export type TreeEntry = ShownKey &
   (
@@ -50,8 +51,8 @@ export interface TreeOptions {
   /** Need not end with a slash. */
   readonly prefix: Uint8Array;
   readonly from?: Uint8Array | undefined;
-  /** The client's user. If the user may not read all keys with the prefix, only the ranges that its roles may read are listed. */
-  readonly user: string | null;
+  /** The ranges that the user may read, ascending and without overlaps. Null if it may read all keys with the prefix. */
+  readonly readable: readonly Span[] | null;
   /** A cache that the caller keeps from one read to the next. */
   readonly leases: KnownLeases;
   readonly signal: AbortSignal;
@@ -65,27 +66,19 @@ interface Span {
 
 /** Lists one page of the keys and folders directly under a prefix. The reads are serializable, so they work without a quorum. */
 export async function readLevel(client: Client, options: TreeOptions): Promise<TreeLevel> {
-  const { user, signal } = options;
-  const wholePrefix = [spanOf(toKey(options.prefix))];
-  try {
-    return await new Level(client, wholePrefix, options).read([]);
-  } catch (thrown) {
-    if (user === null || !(thrown instanceof ClientError && thrown.is("permissionDenied")))
-      throw thrown;
-    const readable = await readableSpans(client, user, signal);
-    return await new Level(client, readable, options).read([
-      "Keys that this user may not read are not listed.",
-    ]);
-  }
+  const { prefix, readable } = options;
+  const gaps = readable === null ? [] : ["Keys that this user may not read are not listed."];
+  return await new Level(client, readable ?? [spanOf(toKey(prefix))], options).read(gaps);
 }
 
 /**
  * Caches which versions of keys have a lease. The member lists keys from its in-memory index, which does not record leases. To
- * report a key's lease, the member must load the key's value. So each version is looked up only once, and each page spends at
- * most about `LEASE_LOOKUPS_MS` on lookups.
+ * report a key's lease, the member must load the key's value. So each version is looked up only once a minute, and each page
+ * spends at most about `LEASE_LOOKUPS_MS` on lookups.
  */
 export class KnownLeases {
   readonly #hasLeaseByVersion = new Map<string, boolean>();
+  #clearedMs = 0;
 
   /** Returns the entries with `hasLease` filled in, as far as the cache and the time allow. */
   async addTo(
@@ -93,7 +86,11 @@ export class KnownLeases {
     client: Client,
     signal: AbortSignal,
   ): Promise<TreeEntry[]> {
-    if (this.#hasLeaseByVersion.size > KNOWN_LEASES_MAX) this.#hasLeaseByVersion.clear();
+    const isOld = performance.now() - this.#clearedMs > KNOWN_LEASES_MS;
+    if (isOld || this.#hasLeaseByVersion.size > KNOWN_LEASES_MAX) {
+      this.#hasLeaseByVersion.clear();
+      this.#clearedMs = performance.now();
+    }
     // A hash keeps the cache small, however long the keys are.
     const versionIdOf = ({ base64, modRevision }: KeyEntry): string =>
       hash("sha256", `${modRevision} ${base64}`);
@@ -211,31 +208,6 @@ class Level {
       keys += await this.#client.kv.count(rangeOf(span), options);
     return keys;
   }
-}
-
-/** Returns the key ranges that the user's roles may read, ascending and without overlaps. */
-async function readableSpans(client: Client, user: string, signal: AbortSignal): Promise<Span[]> {
-  const roles = await client.auth.rolesOf(user, { signal });
-  const granted = await Promise.all(
-    roles.map(async (role) => client.auth.permissionsOf(role, { signal })),
-  );
-  const spans = granted
-    .flat()
-    .filter(({ permType }) => permType !== PermissionType.write)
-    .map(({ key, rangeEnd }): Span => {
-      const [from, end] = [toKey(key), toKey(rangeEnd)];
-      // In etcd's API, an empty end means a single key, and a zero byte means no upper bound.
-      if (end === "") return { from, end: successor(from) };
-      return { from, end: end === "\0" ? null : end };
-    })
-    .toSorted((a, b) => Number(a.from > b.from) - Number(a.from < b.from));
-  const merged: Span[] = [];
-  for (const span of spans) {
-    const last = merged.at(-1);
-    if (last === undefined || isBefore(last.end, span.from)) merged.push(span);
-    else if (isBefore(last.end, span.end)) merged.splice(-1, 1, { ...last, end: span.end });
-  }
-  return merged;
 }
 
 /** Returns the parts of the spans that lie within `bounds`. */

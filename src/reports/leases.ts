@@ -49,10 +49,13 @@ export interface FoundLeases extends Leases {
 
 export async function readLeases(
   client: Client,
-  { limit = LISTED_DEFAULT }: { readonly limit?: number | undefined } = {},
+  {
+    limit = LISTED_DEFAULT,
+    ids = [],
+  }: { readonly limit?: number | undefined; readonly ids?: bigint[] } = {},
 ): Promise<Leases> {
   const { leases, total, gaps } = await findLeases(client, await surveyMembers(client), {
-    ids: [],
+    ids,
     revisions: [],
     limit,
   });

@@ -130,7 +130,7 @@ for (const product of ["quorate", "etcd"] as const) {
 
     /** Copies the command of a version, and gives it to a shell. `--yes` follows the word undo. */
     async function runCommand(version: Locator): Promise<void> {
-      await version.getByRole("button", { name: "Copy" }).click();
+      await version.getByRole("button", { name: "Copy", exact: true }).click();
       await shows(version, "Copied");
       const line = await version.page().evaluate<string>("navigator.clipboard.readText()");
       // The command begins with a path if the console runs from the sources, but not if it runs from a build.

@@ -1,5 +1,6 @@
 /** The console's server on a real member. Its pages are tested in test/conformance. */
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import { createInterface } from "node:readline";
@@ -7,6 +8,7 @@ import { after, before, describe, it } from "node:test";
 import type { OpenedVersion, Versions } from "../../node/console/api.ts";
 import { Values } from "../../node/console/values.ts";
 import { Client, op } from "../../src/client/client.ts";
+import { readEvents } from "../../src/reports/events.ts";
 import type { TreeLevel } from "../../src/reports/key-tree.ts";
 import { Cluster, commandOf, USUAL } from "../support/cluster.ts";
 import { run, Running, until } from "../support/tools.ts";
@@ -230,6 +232,37 @@ describe("the console", () => {
     assert.deepEqual([first, served.length, await statusOf(patient, path)], [503, 32, 200]);
   });
 
+  it("hands out the exact bytes of any version as a download, but those of a Secret only if it shows Secrets", async () => {
+    const bytesAt = async (at: URL, key: string, revision: number) => {
+      const response = await open(at, `/api/bytes?key=${key}&revision=${revision}`);
+      return {
+        statusCode: response.statusCode,
+        headers: response.headers,
+        body: Buffer.concat(await response.toArray()),
+      };
+    };
+    const values = [randomBytes(1_400_000), Buffer.from("<script>alert(1)</script>")];
+    const revisions: number[] = [];
+    for (const value of values) revisions.push((await client.kv.put("raw", value)).revision);
+    for (const [at, revision] of revisions.entries()) {
+      const { headers, body } = await bytesAt(page, "raw", revision);
+      assert.ok(body.equals(values[at] as Buffer));
+      assert.equal(headers["content-type"], "application/octet-stream");
+      assert.equal(headers["content-disposition"], "attachment");
+    }
+    assert.equal(await statusOf(page, "/api/bytes?key=raw&revision=2"), 404);
+    assert.equal(await statusOf(page, "/api/bytes?key=raw&revision=2", { authorization: "" }), 401);
+
+    const revealing = await startConsole("--show-secrets");
+    const secret = JSON.stringify({ apiVersion: "v1", kind: "Secret", data: { pin: "MTIzNA==" } });
+    for (const value of [secret, "damaged", "k8s:enc:aescbc:v1:key1:abc"]) {
+      const key = "/registry/secrets/default/pin";
+      const { revision } = await client.kv.put(key, value);
+      assert.equal((await bytesAt(page, key, revision)).statusCode, 403, value);
+      assert.equal((await bytesAt(revealing, key, revision)).body.toString(), value);
+    }
+  });
+
   it("says that its port is taken", async () => {
     const { code, stderr } = await run([...commandOf("quorate"), "console", `--port=${page.port}`]);
     assert.equal(code, 1);
@@ -253,6 +286,9 @@ describe("the console", () => {
       user: { name: "root", password: "password" },
     });
     const limited = await startConsole("--user=reader:password");
+    const failedCalls = async () =>
+      (await readEvents(root, { vitalsOnly: true })).vitals[0]?.traffic.failedCalls;
+    const failedBefore = await failedCalls();
     assert.deepEqual(await level(limited, ""), ["a/ 151"]);
     await root.kv.put("a/c", "w");
     const { versions } = await ask<Versions>(limited, "history", { key: "a/c" });
@@ -279,5 +315,19 @@ describe("the console", () => {
       const response = await open(limited, `/api/${route}`);
       assert.doesNotMatch(Buffer.concat(await response.toArray()).toString(), /secret\//, route);
     }
+    // The console must not cause a finding about a client whose calls are denied.
+    for (const route of [
+      "keys?prefix=secret/",
+      "usage?prefix=secret/",
+      "changes",
+      "bytes?key=a0&revision=2",
+    ])
+      assert.equal(await statusOf(limited, `/api/${route}`), 403, route);
+    const { events } = await readEvents(root, { kinds: ["failedCalls"] });
+    assert.deepEqual(
+      events.filter(({ user }) => user === "reader"),
+      [],
+    );
+    assert.equal(await failedCalls(), failedBefore);
   });
 });

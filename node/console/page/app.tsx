@@ -4,7 +4,7 @@ import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "
 import { Icon } from "./base/icon.tsx";
 import { chosenValue, PERIOD, PERIOD_MS } from "./base/parts.tsx";
 import { linkTo, type Page, PAGES, type Route, useRoute } from "./base/route.ts";
-import { Empty } from "./base/states.tsx";
+import { Placard } from "./base/states.tsx";
 import { store, stored } from "./base/stored.ts";
 import { ClusterPage } from "./cluster/cluster.tsx";
 import { FindingCount, Headline } from "./cluster/findings.tsx";
@@ -86,17 +86,17 @@ function Content({ route, pulse }: { readonly route: Route; readonly pulse: Puls
   const [thrown] = useErrorBoundary(reportError) as [unknown, unknown];
   if (pulse.overview.error?.status === 401) {
     return (
-      <Empty icon="leases" title="This browser is not logged in">
+      <Placard icon="leases" title="This browser is not logged in">
         Open the address that the console printed when it started. Its token changes with each
         start.
-      </Empty>
+      </Placard>
     );
   }
   if (thrown instanceof Error) {
     return (
-      <Empty icon="problem" title="Could not show this page">
+      <Placard icon="problem" title="Could not show this page">
         Reload the page, and please report this error: {thrown.message}
-      </Empty>
+      </Placard>
     );
   }
   switch (route.page) {
@@ -105,7 +105,7 @@ function Content({ route, pulse }: { readonly route: Route; readonly pulse: Puls
     case "keys":
       return <KeysPage query={route.query} />;
     case "usage":
-      return <UsagePage query={route.query} />;
+      return <UsagePage query={route.query} pulse={pulse} />;
     case "leases":
       return <LeasesPage query={route.query} />;
   }

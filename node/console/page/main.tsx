@@ -7,5 +7,5 @@ import "./style.css";
 import { App } from "./app.tsx";
 import { adoptToken } from "./base/server.ts";
 
-adoptToken();
+await adoptToken();
 render(<App />, document.getElementById("app") ?? document.body);

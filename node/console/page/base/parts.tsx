@@ -1,7 +1,8 @@
 /** Components that all pages of the console use. */
 import type { ComponentChildren, VNode } from "preact";
-
+import { useContext } from "preact/hooks";
 import { moment } from "./format.ts";
+import { KNOWN } from "./known.ts";
 import { linkWith } from "./route.ts";
 import "./parts.css";
 
@@ -29,12 +30,24 @@ export function PageHead({ title, note, children }: Titled): VNode {
   );
 }
 
+/** Returns a mark if the surrounding data is old, and null otherwise. */
+export function useOldMark(): VNode | null {
+  const known = useContext(KNOWN);
+  if (known?.state !== "old") return null;
+  return (
+    <span class="warning">
+      Out of date, from <Time unixMs={known.unixMs} />
+    </span>
+  );
+}
+
 export function Card(props: Titled & { readonly tools?: ComponentChildren }): VNode {
+  const oldMark = useOldMark();
   return (
     <section class="card" aria-label={props.title}>
       <header>
         <h2>{props.title}</h2>
-        <span class="muted">{props.note}</span>
+        <span class="muted">{oldMark ?? props.note}</span>
         {props.tools}
       </header>
       {props.children}
@@ -43,11 +56,12 @@ export function Card(props: Titled & { readonly tools?: ComponentChildren }): VN
 }
 
 export function Stat({ title, note, tone, children }: Titled & { readonly tone?: Tone }): VNode {
+  const oldMark = useOldMark();
   return (
     <div class="stat">
       <dt>{title}</dt>
-      <dd class={`figure ${tone ?? ""}`}>{children}</dd>
-      <dd class="muted">{note}</dd>
+      <dd class={`figure ${oldMark ? "muted" : (tone ?? "")}`}>{children}</dd>
+      <dd class="muted">{oldMark ?? note}</dd>
     </div>
   );
 }

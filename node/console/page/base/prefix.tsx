@@ -11,8 +11,15 @@ interface PrefixProps {
   readonly linkOf: (prefix: string) => string;
 }
 
-/** A search box that navigates to the typed prefix when typing pauses. It adds no entries to the browser's history. */
-export function PrefixSearch({ prefix, linkOf }: PrefixProps): VNode {
+/**
+ * A search box that navigates to the typed prefix when typing pauses. It replaces the current entry of the browser's history,
+ * unless `keepsEntry` says that the user may want to go back to it.
+ */
+export function PrefixSearch({
+  prefix,
+  linkOf,
+  keepsEntry = false,
+}: PrefixProps & { readonly keepsEntry?: boolean }): VNode {
   // The draft is the typed text for as long as the URL has another prefix. It is null once the URL has caught up.
   const [draft, setDraft] = useState<string | null>(null);
   const timer = useRef(0);
@@ -21,7 +28,10 @@ export function PrefixSearch({ prefix, linkOf }: PrefixProps): VNode {
   const onInput = (typed: string): void => {
     setDraft(typed);
     clearTimeout(timer.current);
-    timer.current = window.setTimeout(() => location.replace(linkOf(typed)), TYPING_PAUSE_MS);
+    timer.current = window.setTimeout(
+      () => location[keepsEntry ? "assign" : "replace"](linkOf(typed)),
+      TYPING_PAUSE_MS,
+    );
   };
   return (
     <label class="search">

@@ -1,11 +1,16 @@
 /** The hooks with which the console's pages get their data. They poll the console's server while the browser tab is visible. */
 import { useEffect, useState } from "preact/hooks";
 import type { Failure, Routes } from "../../api.ts";
+import { type Known, NOTHING, received, type Received, useKnown } from "./known.ts";
 import { queryText } from "./route.ts";
+import { ServerError } from "./server-error.ts";
 import { store, stored } from "./stored.ts";
 
 const TIMEOUT_MS = 60_000;
-const RETRY_MS = 3_000;
+/** An answer is old once the next one is overdue by this time, or by twice the time that the request took. */
+const OVERDUE_MS = 10_000;
+/** An answer is old this long after the option `version` has changed. A quick request replaces it before that. */
+const OUTDATED_MS = 1_000;
 /**
  * After a request, the page pauses for at least this multiple of the request's duration, up to `POLL_PAUSE_MS_MAX`. A report that
  * takes 2 s is followed by a pause of 6 s, so it keeps the cluster busy for only a quarter of the time.
@@ -18,39 +23,10 @@ type QueryOf<Name extends keyof Routes> = {
   readonly [Field in keyof Routes[Name]["query"]]: Routes[Name]["query"][Field] | undefined;
 };
 
-export class ServerError extends Error {
-  /** 0 if the server has not answered. */
-  readonly status: number;
-
-  constructor(status: number, message: string) {
-    super(message);
-    this.status = status;
-  }
-
-  /** Whether the error is temporary, so that the same request may soon succeed. */
-  get isTemporary(): boolean {
-    return this.status === 0 || this.status >= 500;
-  }
-}
-
-export interface Polled<Data> {
-  /** The latest answer, which a later error leaves in place. Undefined before the first. */
-  readonly data: Data | undefined;
-  readonly error: ServerError | null;
-}
-
-/** The result of `useAnswer`. */
-export interface Asked<Data> extends Polled<Data> {
-  /** Whether `data` is older than `freshMs`, or was requested for an earlier `version`. Both are in `PollOptions`. */
-  readonly isStale: boolean;
-}
-
 /** What `useAnswer` keeps between renders. */
-interface PollState<Data> extends Polled<Data> {
+interface PollState<Data> extends Received<Data> {
   /** Identifies the route and the query, so that the answer to an earlier query is never shown for a new one. */
   readonly id: string;
-  /** When `data` arrived. This is wall-clock time, because timers stand still while the machine sleeps. */
-  readonly unixMs: number;
   /** The `version` option for which `data` was requested. */
   readonly version: unknown;
 }
@@ -64,70 +40,63 @@ export interface PollOptions {
   readonly backMs?: number;
   /** Any value. When it changes, the request is repeated, and the old answer stays until the new one arrives. */
   readonly version?: unknown;
-  /** How long an answer counts as current. */
-  readonly freshMs?: number;
 }
 
-/** Moves the token that authorizes requests from the URL into the browser's storage, so that links can be shared. */
-export function adoptToken(): void {
+/**
+ * Moves the token that authorizes requests from the URL into the browser's storage, so that links can be shared. All tabs use
+ * that storage, so the token of an old address must not replace it.
+ */
+export async function adoptToken(): Promise<void> {
   const token = new URLSearchParams(location.search).get("token");
   if (token === null) return;
-  store("token", token);
   history.replaceState(null, "", location.pathname + location.hash);
+  const isRejected = await request("login", {}, AbortSignal.timeout(TIMEOUT_MS), token).then(
+    () => false,
+    (thrown: unknown) => toServerError(thrown).status === 401,
+  );
+  if (!isRejected) store("token", token);
 }
 
-/** Polls the server's route `name`, and returns the latest answer and error. */
+/** Polls the server's route `name`, and returns what is known. */
 export function useAnswer<Name extends keyof Routes>(
   name: Name,
   query: QueryOf<Name>,
-  { everyMs, isCheap = false, backMs, version, freshMs }: PollOptions,
-): Asked<Answer<Name>> {
+  { everyMs, isCheap = false, backMs, version }: PollOptions,
+): Known<Answer<Name>> {
   const id = JSON.stringify([name, query, backMs]);
-  const unanswered = { id, data: undefined, error: null, unixMs: 0, version };
+  const unanswered = { ...NOTHING, id, version };
   const [state, setState] = useState<PollState<Answer<Name>>>(unanswered);
   // Sends one request. Returns the milliseconds until the next request, or undefined for no further request.
   const ask = async (signal: AbortSignal): Promise<number | undefined> => {
     const startedMs = performance.now();
-    let waitMs = everyMs;
+    const tookMs = (): number => performance.now() - startedMs;
+    const paced = (waitMs: number | undefined): number | undefined =>
+      waitMs === undefined || isCheap
+        ? waitMs
+        : Math.max(waitMs, Math.min(POLL_PAUSE_MS_MAX, POLL_PAUSE_FACTOR * tookMs()));
+    setState((old) =>
+      old.version === version
+        ? old
+        : { ...old, oldUnixMs: Math.min(old.oldUnixMs, Date.now() + OUTDATED_MS) },
+    );
     try {
       const since = backMs === undefined ? undefined : Date.now() - backMs;
       const signalWithTimeout = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
       const response = await request(name, { ...query, since }, signalWithTimeout);
       const data = (await response.json()) as Answer<Name>;
-      setState({ id, data, error: null, unixMs: Date.now(), version });
+      const waitMs = paced(everyMs);
+      const freshMs = (waitMs ?? Infinity) + Math.max(OVERDUE_MS, 2 * tookMs());
+      setState({ ...received(data, freshMs), id, version });
+      return waitMs;
     } catch (thrown) {
       const error = toServerError(thrown);
       if (!signal.aborted) setState((old) => ({ ...(old.id === id ? old : unanswered), error }));
-      if (error.isTemporary) waitMs = RETRY_MS;
+      return paced(error.pauseMs(everyMs));
     }
-    const pauseMs = Math.min(
-      POLL_PAUSE_MS_MAX,
-      POLL_PAUSE_FACTOR * (performance.now() - startedMs),
-    );
-    if (waitMs === undefined || isCheap) return waitMs;
-    return Math.max(waitMs, pauseMs);
   };
   useRepeated(ask, [id, everyMs, version]);
   // After the query has changed, `state` belongs to the earlier one until the new request ends.
-  const currentState = state.id === id ? state : unanswered;
-  const isOld = useIsPast(freshMs === undefined ? null : currentState.unixMs + freshMs);
-  return {
-    data: currentState.data,
-    error: currentState.error,
-    isStale: isOld || currentState.version !== version,
-  };
-}
-
-/** Returns whether the time `unixMs` has passed, and renders the component again when it does. Returns false for null. */
-function useIsPast(unixMs: number | null): boolean {
-  // The value of `unixMs` for which the timer has last fired.
-  const [firedForMs, setFiredForMs] = useState<number | null>(null);
-  useEffect(() => {
-    if (unixMs === null) return undefined;
-    const timer = window.setTimeout(() => setFiredForMs(unixMs), unixMs - Date.now());
-    return () => clearTimeout(timer);
-  }, [unixMs]);
-  return unixMs !== null && (firedForMs === unixMs || Date.now() >= unixMs);
+  return useKnown(state.id === id ? state : unanswered);
 }
 
 /**
@@ -159,8 +128,13 @@ export function useRepeated(
 }
 
 /** Sends a request to the console's server. Rejects with a `ServerError` if the status is not 200. */
-export async function request(name: string, query: object, signal: AbortSignal): Promise<Response> {
-  const headers = { authorization: `Bearer ${stored("token") ?? ""}` };
+export async function request(
+  name: string,
+  query: object,
+  signal: AbortSignal,
+  token = stored("token") ?? "",
+): Promise<Response> {
+  const headers = { authorization: `Bearer ${token}` };
   const response = await fetch(`/api/${name}${queryText(query)}`, { headers, signal });
   if (response.ok) return response;
   const failure = (await response.json().catch(() => null)) as Failure | null;
@@ -171,7 +145,10 @@ export function toServerError(thrown: unknown): ServerError {
   if (thrown instanceof ServerError) return thrown;
   if (thrown instanceof DOMException && thrown.name === "TimeoutError")
     return new ServerError(0, `there was no response within ${TIMEOUT_MS / 1000} seconds`);
-  return new ServerError(0, "cannot reach the console's server. Check that it is still running");
+  return new ServerError(
+    0,
+    "cannot reach the console's server. If it was restarted, open the new address that it printed",
+  );
 }
 
 function useIsVisible(): boolean {

@@ -8,6 +8,8 @@ import { useSize } from "../base/size.ts";
 
 /** The time axis covers at least this long. */
 const SPAN_MS_MIN = 30_000;
+/** The distances between two time labels. uPlot has none between one and five minutes, which leaves a single label. */
+const TIME_STEPS_MS = [5, 10, 15, 30, 60, 120, 180, 300, 600].map((seconds) => seconds * 1000);
 
 export interface Line {
   readonly name: string;
@@ -105,7 +107,8 @@ function optionsOf(
       {
         ...axis,
         size: 22,
-        space: 80,
+        space: 60,
+        incrs: TIME_STEPS_MS,
         grid: { show: false },
         // A label near the right edge would be cut off, so it is left out.
         values: (plot, ticks) =>

@@ -7,7 +7,7 @@ import { useMemo } from "preact/hooks";
 import { span } from "../../../../src/base/time-text.ts";
 import { colorAt } from "../base/colors.ts";
 import { bytes, percent, rough, sum } from "../base/format.ts";
-import { Time } from "../base/parts.tsx";
+import { Time, useOldMark } from "../base/parts.tsx";
 import type { Answer } from "../base/server.ts";
 import { Chart, type Unit } from "./chart.tsx";
 import type { Member, Overview, Pulse, Sample, Vitals } from "./pulse.ts";
@@ -105,11 +105,13 @@ export function Charts({ pulse: { overviews, vitals } }: { readonly pulse: Pulse
   const members = overviews.at(-1)?.data.members ?? [];
   const hasVitals = vitals.some(({ data }) => data.vitals.length > 0);
   const [oldest] = overviews;
+  const oldMark = useOldMark();
   return (
     <section class="charts" aria-label="Live charts">
       <header>
-        <h2>Live charts</h2>
-        {oldest && (
+        <h2>{oldMark ? "Charts" : "Live charts"}</h2>
+        {oldMark}
+        {oldest && !oldMark && (
           <span class="muted">
             Since <Time unixMs={oldest.unixMs} />
           </span>

@@ -19,7 +19,7 @@ import {
   type Tone,
 } from "../base/parts.tsx";
 import type { Route } from "../base/route.ts";
-import { Loaded } from "../base/states.tsx";
+import { Given, Loaded } from "../base/states.tsx";
 import { type Column, numberColumn, Table } from "../base/table.tsx";
 import { Charts, revisionOf, revisionRate } from "./charts.tsx";
 import { Findings } from "./findings.tsx";
@@ -27,6 +27,9 @@ import { healthOf } from "./health.ts";
 import type { Member, Overview, Pulse } from "./pulse.ts";
 import { Timeline } from "./timeline.tsx";
 import "./cluster.css";
+
+/** A long URL may break anywhere but in its port. */
+const PORT = /:\d+$/;
 
 const ROLE_TONES: Readonly<Record<Member["role"], Tone>> = {
   leader: "accent",
@@ -41,6 +44,7 @@ export function ClusterPage({
 }: Pick<Route, "query"> & { readonly pulse: Pulse }): VNode {
   const { data } = pulse.overview;
   const period = chosenValue(PERIOD, query);
+  const health = healthOf(pulse);
   return (
     <>
       <PageHead
@@ -54,7 +58,14 @@ export function ClusterPage({
         }
       />
       <Findings pulse={pulse} period={PERIOD.labels[period]} />
-      {data !== undefined && <Summary overview={data} pulse={pulse} />}
+      <dl class="stats">
+        <Stat title="Status" tone={health.tone} note={health.note}>
+          {health.title}
+        </Stat>
+        <Given from={pulse.overview}>
+          {(overview) => <Summary overview={overview} pulse={pulse} />}
+        </Given>
+      </dl>
       <Card title="Members">
         <Loaded from={pulse.overview}>
           {({ members }) => (
@@ -67,7 +78,7 @@ export function ClusterPage({
           )}
         </Loaded>
       </Card>
-      {data !== undefined && <Charts pulse={pulse} />}
+      <Given from={pulse.overview}>{() => <Charts pulse={pulse} />}</Given>
       <Timeline
         version={pulse.version}
         query={query}
@@ -84,7 +95,6 @@ function Summary({
   readonly overview: Overview;
   readonly pulse: Pulse;
 }): VNode {
-  const health = healthOf(pulse);
   const leader = overview.members.find(({ role }) => role === "leader");
   // The status of the member with the largest store. Undefined if no member has responded.
   const [fullest] = overview.members
@@ -93,10 +103,7 @@ function Summary({
   const previousOverview = pulse.overviews.at(-2)?.data;
   const rate = revisionRate(overview, previousOverview);
   return (
-    <dl class="stats">
-      <Stat title="Status" tone={health.tone} note={health.note}>
-        {health.title}
-      </Stat>
+    <>
       <Stat title="Leader" note={leader?.status && `Term ${count(leader.status.term)}`}>
         {leader?.name ?? NONE}
       </Stat>
@@ -113,7 +120,7 @@ function Summary({
       >
         {fullest === undefined ? NONE : bytes(fullest.storeBytes)}
       </Stat>
-    </dl>
+    </>
   );
 }
 
@@ -183,7 +190,12 @@ function Name({ member, color }: { readonly member: Member; readonly color: stri
     <div class="member">
       <span class="dot" style={{ color }} />
       <strong title={`ID ${id}`}>{name}</strong>
-      <span class="muted key">{clientUrls.join(" ")}</span>
+      {clientUrls.map((url) => (
+        <span key={url} class="muted key">
+          {url.replace(PORT, "")}
+          <span class="address">{PORT.exec(url)?.[0]}</span>
+        </span>
+      ))}
     </div>
   );
 }

@@ -5,7 +5,7 @@ import { Icon } from "../base/icon.tsx";
 import { Badge, Card, Time } from "../base/parts.tsx";
 import { linkTo } from "../base/route.ts";
 import type { Answer } from "../base/server.ts";
-import { Failed, Loading } from "../base/states.tsx";
+import { Loaded } from "../base/states.tsx";
 import { type Finding, healthOf, troublesOf } from "./health.ts";
 import type { Pulse } from "./pulse.ts";
 
@@ -13,19 +13,18 @@ import type { Pulse } from "./pulse.ts";
  * Matches the "Not checked" sentences in the doctor's summary. They are cut from it, because the page has a separate row for
  * them.
  */
-const UNCHECKED_SENTENCES = / Not checked: .*/;
+const UNCHECKED_SENTENCES = /(^| )Not checked: .*/;
 
 /** Shows the worst ongoing finding, at the top of all pages except the cluster page. */
 export function Headline({ pulse }: { readonly pulse: Pulse }): VNode | null {
   const troubles = troublesOf(pulse);
   const worst = troubles.find(({ isOngoing }) => isOngoing);
   if (worst === undefined) return null;
-  const { isStale, error } = pulse.diagnosis;
   return (
     <section class={`card notice headline ${worst.severity}`} aria-label="Top finding">
       <Icon name={worst.severity} />
       <span>
-        {(isStale || error !== null) && "At the last check: "}
+        {pulse.diagnosis.state === "old" && "At the last check: "}
         {withCode(worst.cause.split("\n")[0] ?? "")}
       </span>
       <a class="link" href={linkTo("cluster")}>
@@ -51,54 +50,46 @@ export function FindingCount({ pulse }: { readonly pulse: Pulse }): VNode | null
 /** The card on the cluster page that lists all findings. They cover the `period` that is chosen for the events. */
 export function Findings(props: { readonly pulse: Pulse; readonly period: string }): VNode {
   const { pulse, period } = props;
-  const { data, error, isStale } = pulse.diagnosis;
-  if (data === undefined) {
-    return <Card title="Findings">{error === null ? <Loading /> : <Failed error={error} />}</Card>;
-  }
-  const isCurrent = error === null && !isStale && pulse.overview.error === null;
+  const { data, state } = pulse.diagnosis;
   // A finding with the severity "ok" is the doctor's summary. It is hidden when out of date, because it may no longer be true.
-  const summaries = isCurrent ? data.findings.filter(({ severity }) => severity === "ok") : [];
+  const isCurrent = state !== "old" && pulse.overview.state !== "old";
+  const summaries = (isCurrent ? (data?.findings ?? []) : [])
+    .filter(({ severity }) => severity === "ok")
+    .map(({ cause }) => cause.replace(UNCHECKED_SENTENCES, "").trim())
+    .filter((text) => text !== "");
   // The summary gets the "ok" icon only if the cluster's overall health is "ok" too.
   const summaryTone = healthOf(pulse).tone === "ok" ? "ok" : "info";
-  const note = (
+  const note = data && (
     <>
       Last {period}, checked at <Time unixMs={data.unixMs} />
     </>
   );
   return (
     <Card title="Findings" note={note}>
-      {!isCurrent && (
-        <p class="notice warning" role="alert">
-          <Icon name="warning" />
-          <span>
-            These findings are out of date.{" "}
-            {error === null ? "Checking again…" : sentence(error.message)}
-          </span>
-        </p>
-      )}
-      <ul class="findings">
-        {troublesOf(pulse).map((finding, at) => (
-          <FindingRow key={at} finding={finding} />
-        ))}
-        {summaries.map(({ cause }) => (
-          <li key={cause}>
-            <span class={summaryTone} role="img" aria-label={summaryTone}>
-              <Icon name={summaryTone} />
-            </span>
-            <p>{withCode(cause.replace(UNCHECKED_SENTENCES, ""))}</p>
-          </li>
-        ))}
-        <NotChecked {...data} />
-      </ul>
+      <Loaded from={pulse.diagnosis}>
+        {({ notChecked }) => (
+          <ul class="findings">
+            {troublesOf(pulse).map((finding, at) => (
+              <FindingRow key={at} finding={finding} />
+            ))}
+            {summaries.map((cause) => (
+              <li key={cause}>
+                <span class={summaryTone} role="img" aria-label={summaryTone}>
+                  <Icon name={summaryTone} />
+                </span>
+                <p>{withCode(cause)}</p>
+              </li>
+            ))}
+            <NotChecked notChecked={notChecked} />
+          </ul>
+        )}
+      </Loaded>
     </Card>
   );
 }
 
-/**
- * The row for what the doctor could not examine. Skipped checks that have the same reason share a line. `gaps` are sentences
- * about data that the doctor could not get, for example from a member that is down.
- */
-function NotChecked({ notChecked, gaps }: Answer<"findings">): VNode | null {
+/** The row for what the doctor could not examine. Skipped checks that have the same reason share a line. */
+function NotChecked({ notChecked }: Pick<Answer<"findings">, "notChecked">): VNode | null {
   const reasons = [...new Set(notChecked.map(({ reason }) => reason))];
   const lines = reasons.map((reason) => {
     const subjects = notChecked
@@ -108,7 +99,7 @@ function NotChecked({ notChecked, gaps }: Answer<"findings">): VNode | null {
       first.toUpperCase(),
     );
   });
-  if (lines.length + gaps.length === 0) return null;
+  if (lines.length === 0) return null;
   return (
     <li>
       <span class="info">
@@ -116,7 +107,7 @@ function NotChecked({ notChecked, gaps }: Answer<"findings">): VNode | null {
       </span>
       <div>
         <p class="muted">Not checked</p>
-        {[...lines, ...gaps].map((line) => (
+        {lines.map((line) => (
           <p key={line}>{withCode(line)}</p>
         ))}
       </div>

@@ -30,6 +30,7 @@ export function healthOf(pulse: Pulse): Health {
       : { tone: "problem", title: "Unreachable", note: "Could not get the list of members" };
   }
   if (overview.data === undefined) return { tone: "info", title: "Connecting", note: "" };
+  if (overview.state === "old") return { tone: "info", title: "Checking", note: "" };
   const { members } = overview.data;
   const respondingCount = members.filter(({ status }) => status !== null).length;
   const isAnySilent = respondingCount < members.length;
@@ -42,12 +43,18 @@ export function healthOf(pulse: Pulse): Health {
   if (isAnySilent) return { tone: worstSeverity ?? "warning", title: "Degraded", note };
   if (worstSeverity !== undefined) return { tone: worstSeverity, title: "Needs attention", note };
   if (diagnosis.error !== null) return { tone: "warning", title: "Not checked", note };
-  if (diagnosis.data === undefined || diagnosis.isStale)
+  if (diagnosis.data === undefined || diagnosis.state === "old")
     return { tone: "info", title: "Checking", note };
   const { gaps, notChecked } = diagnosis.data;
-  // `gaps` is what the doctor could not see, and `notChecked` is what it did not check. The subject "data" does not count: the
-  // console never compares the members' data, because that reads whole stores.
-  if (gaps.length > 0 || notChecked.some(({ subject }) => subject !== "data"))
-    return { tone: "info", title: "Partly checked", note };
+  // `gaps` is what the doctor could not see, and `notChecked` is what it did not check. These leave no doubt about the cluster:
+  // - An idle cluster has too few samples, and users other than root do not see the clients.
+  // - The console never compares the members' data, because that reads whole stores.
+  // - The reason why the growth was not checked is always among the gaps too.
+  const hasDoubts =
+    gaps.some((gap) => !gap.includes("the role root")) ||
+    notChecked.some(
+      ({ subject, lacksSamples }) => !lacksSamples && subject !== "data" && subject !== "growth",
+    );
+  if (hasDoubts) return { tone: "info", title: "Partly checked", note };
   return { tone: "ok", title: "Available", note };
 }

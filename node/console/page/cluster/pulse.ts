@@ -4,12 +4,11 @@
  * problems, and the charts have no gaps.
  */
 import { useMemo, useRef } from "preact/hooks";
-import { type Answer, type Asked, type Polled, useAnswer } from "../base/server.ts";
+import type { Known } from "../base/known.ts";
+import { type Answer, useAnswer } from "../base/server.ts";
 
 const EVERY_MS = 2_000;
 const FINDINGS_EVERY_MS = 15_000;
-/** Findings that are older than this count as stale. */
-const FINDINGS_FRESH_MS = 3 * FINDINGS_EVERY_MS;
 /** Samples are kept for this long. */
 const WINDOW_MS = 600_000;
 
@@ -23,10 +22,11 @@ export interface Sample<Data> {
 }
 
 export interface Pulse {
-  readonly overview: Polled<Overview>;
-  readonly diagnosis: Asked<Answer<"findings">>;
+  readonly overview: Known<Overview>;
+  readonly diagnosis: Known<Answer<"findings">>;
   /**
-   * Changes when a member's role or alarms change. Findings and events are then reloaded at once, so that they show the cause.
+   * Changes when a member's role or alarms change, and when the members stop answering. Findings and events are then reloaded
+   * at once, so that they show the cause.
    */
   readonly version: string | undefined;
   /** Oldest first. */
@@ -40,13 +40,13 @@ export function usePulse(backMs: number): Pulse {
   const overview = useAnswer("overview", {}, { everyMs: EVERY_MS, isCheap: true });
   const vitals = useAnswer("vitals", {}, { everyMs: EVERY_MS, isCheap: true });
   // A member's status lists its alarms in `errors`, along with other problems, such as the lack of a leader.
-  const version = overview.data?.members
-    .map(({ role, status }) => `${role} ${status?.errors.length}`)
-    .join();
-  const pace = { everyMs: FINDINGS_EVERY_MS, freshMs: FINDINGS_FRESH_MS };
+  const roles = overview.data?.members.map(
+    ({ role, status }) => `${role} ${status?.errors.length}`,
+  );
+  const version = overview.error === null ? roles?.join() : "unanswered";
   return {
     overview,
-    diagnosis: useAnswer("findings", {}, { ...pace, backMs, version }),
+    diagnosis: useAnswer("findings", {}, { everyMs: FINDINGS_EVERY_MS, backMs, version }),
     version,
     overviews: useSamples(overview.data),
     vitals: useSamples(vitals.data),

@@ -14,10 +14,9 @@ import {
 } from "../base/parts.tsx";
 import type { Route } from "../base/route.ts";
 import { type Answer, useAnswer } from "../base/server.ts";
-import { Empty, Loaded } from "../base/states.tsx";
+import { Loaded, None } from "../base/states.tsx";
 
 const EVENTS_POLL_MS = 5_000;
-const EVENTS_MAX = 500;
 const SPAN_MS_MIN = 60_000;
 
 const FILTER: Choice<"all" | "trouble"> = {
@@ -51,14 +50,13 @@ export function Timeline({ version, query, members }: TimelineProps): VNode {
     <Card title="Events" tools={tools}>
       <Loaded from={report}>
         {({ events, more }) => {
-          const matching = events.filter(({ severity }) => filter === "all" || severity !== "info");
-          const shown = matching.slice(-EVENTS_MAX);
+          const shown = events.filter(({ severity }) => filter === "all" || severity !== "info");
           return (
             <>
               {shown.length === 0 ? (
-                <Empty icon="clock" title="No events to show">
+                <None icon="clock" title="No events to show">
                   Members record elections, stalls, slow disks, and failed calls.
-                </Empty>
+                </None>
               ) : (
                 <>
                   <Lanes events={shown} members={members} backMs={backMs} />
@@ -69,9 +67,7 @@ export function Timeline({ version, query, members }: TimelineProps): VNode {
                   </ol>
                 </>
               )}
-              {(more || shown.length < matching.length) && (
-                <p class="more">Only the latest {count(shown.length)} events are shown.</p>
-              )}
+              {more && <p class="more">Only the latest {count(events.length)} events were read.</p>}
             </>
           );
         }}

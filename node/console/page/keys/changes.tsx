@@ -1,12 +1,14 @@
 /** Shows the latest changes of a prefix. The watch behind them runs while the tab is visible. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import type { Change, ChangeLine } from "../../api.ts";
-import { bytes, count, counted } from "../base/format.ts";
+import type { Change, ChangeLine, Failure } from "../../api.ts";
+import { bytes, count, counted, moment } from "../base/format.ts";
+import { type Known, NOTHING, received, type Received, useKnown } from "../base/known.ts";
 import { Badge, Card, Time, type Tone } from "../base/parts.tsx";
 import { linkWith } from "../base/route.ts";
-import { type Polled, request, ServerError, toServerError, useRepeated } from "../base/server.ts";
-import { Empty, Loaded } from "../base/states.tsx";
+import { request, toServerError, useRepeated } from "../base/server.ts";
+import { ServerError } from "../base/server-error.ts";
+import { Loaded, None } from "../base/states.tsx";
 
 const CHANGES_MAX = 100;
 const RETRY_MS = 3_000;
@@ -22,14 +24,22 @@ interface SeenChanges {
   readonly changes: readonly Change[];
   /** The number of all changes seen, including those that are no longer listed. */
   readonly total: number;
-  /** How often a watch has begun. Changes between two watches are missed. */
-  readonly watchCount: number;
+  /** Says when the page last was not watching. */
+  readonly gaps: readonly string[];
 }
 
-export function Changes({ prefix }: { readonly prefix: string }): VNode {
+/** While it is hidden, the card keeps watching, so that it misses nothing. */
+export function Changes({
+  prefix,
+  isHidden,
+}: {
+  readonly prefix: string;
+  readonly isHidden: boolean;
+}): VNode | null {
   const [isPaused, setIsPaused] = useState(false);
-  const seen = useChanges(prefix, isPaused);
-  const isLive = !isPaused && seen.data !== undefined && seen.error === null;
+  const seen = useChanges({ prefix }, isPaused);
+  if (isHidden) return null;
+  const isLive = seen.state === "current" || seen.state === "incomplete";
   return (
     <Card
       title="Live changes"
@@ -41,11 +51,11 @@ export function Changes({ prefix }: { readonly prefix: string }): VNode {
       }
     >
       <Loaded from={seen}>
-        {({ changes, total, watchCount }) =>
+        {({ changes, total }) =>
           changes.length === 0 ? (
-            <Empty icon="eye" title="No changes yet">
+            <None icon="eye" title="No changes yet">
               Writes to these keys appear here. Select a key to see its value and versions.
-            </Empty>
+            </None>
           ) : (
             <>
               <ol class="changes" tabIndex={0} aria-label="Changes, newest first">
@@ -63,7 +73,6 @@ export function Changes({ prefix }: { readonly prefix: string }): VNode {
               <p class="more">
                 {total > changes.length && `The latest ${changes.length} of `}
                 {counted(total, "change")}.
-                {watchCount > 1 && " Changes made while this page was not watching are missing."}
               </p>
             </>
           )
@@ -73,35 +82,47 @@ export function Changes({ prefix }: { readonly prefix: string }): VNode {
   );
 }
 
-function useChanges(prefix: string, isPaused: boolean): Polled<SeenChanges> {
-  const [state, setState] = useState<Polled<SeenChanges>>({ data: undefined, error: null });
+/** Watches a prefix or a key. The changes are current while the watch runs, and the time between two watches is a gap. */
+export function useChanges(
+  query: { readonly prefix: string } | { readonly key: string },
+  isPaused: boolean,
+): Known<SeenChanges> {
+  const [state, setState] = useState<Received<SeenChanges>>(NOTHING);
   // Runs one watch until it ends. Resolves with the delay before `useRepeated` starts the next one, or with undefined for none.
   const watch = async (signal: AbortSignal): Promise<number | undefined> => {
     if (isPaused) return undefined;
+    let error: ServerError | null = null;
     try {
-      let isFirstLine = true;
-      for await (const text of linesOf(await request("changes", { prefix }, signal))) {
+      for await (const text of linesOf(await request("changes", query, signal))) {
         const line = JSON.parse(text) as ChangeLine;
         if ("error" in line) throw new ServerError(502, line.error);
-        const begunWatches = isFirstLine ? 1 : 0;
-        isFirstLine = false;
-        setState(({ data = { changes: [], total: 0, watchCount: 0 } }) => ({
-          data: {
-            changes: [...line.changes.toReversed(), ...data.changes].slice(0, CHANGES_MAX),
-            // `skipped` counts the changes that the server has left out of this line.
-            total: data.total + line.changes.length + line.skipped,
-            watchCount: data.watchCount + begunWatches,
-          },
-          error: null,
-        }));
+        setState((old) => received(withLine(old, line), Infinity));
       }
     } catch (thrown) {
-      if (!signal.aborted) setState(({ data }) => ({ data, error: toServerError(thrown) }));
+      if (!signal.aborted) error = toServerError(thrown);
     }
-    return RETRY_MS;
+    // The list was complete until now, unless this watch has never begun.
+    setState((old) => {
+      const unixMs = old.oldUnixMs === Infinity ? Date.now() : old.unixMs;
+      return { ...old, error, unixMs, oldUnixMs: unixMs };
+    });
+    return error?.pauseMs(RETRY_MS) ?? RETRY_MS;
   };
-  useRepeated(watch, [prefix, isPaused]);
-  return state;
+  useRepeated(watch, [JSON.stringify(query), isPaused]);
+  return useKnown(state);
+}
+
+function withLine(
+  { data, unixMs, oldUnixMs }: Received<SeenChanges>,
+  { changes, skipped }: Exclude<ChangeLine, Failure>,
+): SeenChanges {
+  const hasMissed = data !== undefined && oldUnixMs !== Infinity;
+  const gap = `Changes made while this page was not watching are missing, most recently from ${moment(unixMs)} to ${moment(Date.now())}.`;
+  return {
+    changes: [...changes.toReversed(), ...(data?.changes ?? [])].slice(0, CHANGES_MAX),
+    total: (data?.total ?? 0) + changes.length + skipped,
+    gaps: hasMissed ? [gap] : (data?.gaps ?? []),
+  };
 }
 
 async function* linesOf({ body }: Response): AsyncGenerator<string> {

@@ -6,8 +6,8 @@ import { Icon } from "../base/icon.tsx";
 import { Badge, Card, Time } from "../base/parts.tsx";
 import { linkTo, linkWith } from "../base/route.ts";
 import { type Answer, useAnswer } from "../base/server.ts";
-import { Empty, Loaded } from "../base/states.tsx";
-import { CHANGE_TONES } from "./changes.tsx";
+import { Loaded, None } from "../base/states.tsx";
+import { CHANGE_TONES, useChanges } from "./changes.tsx";
 import { Command } from "./command.tsx";
 import { Diff, FORMAT_NAMES, Value } from "./value.tsx";
 
@@ -24,6 +24,12 @@ interface DetailProps {
 
 export function Detail({ name, before }: DetailProps): VNode {
   const current = useAnswer("value", { key: name }, { everyMs: EVERY_MS });
+  // A key that does not exist can be put and deleted again between two polls, which only a watch shows.
+  const seen = useChanges({ key: name }, /* isPaused */ current.data !== null).data;
+  // After a restore, a revision can recur with another value.
+  const newest = current.data
+    ? `${current.data.modRevision} ${current.data.value.text}`
+    : JSON.stringify([seen?.total, seen?.gaps]);
   const hasLoaded = current.data !== undefined || current.error !== null;
   return (
     <>
@@ -41,21 +47,19 @@ export function Detail({ name, before }: DetailProps): VNode {
         <Loaded from={current}>
           {(data) =>
             data === null ? (
-              <Empty icon="key" title="This key does not exist">
+              <None icon="key" title="This key does not exist">
                 If it was deleted recently, its versions are listed below.
-              </Empty>
+              </None>
             ) : (
               <>
                 <Facts {...data} />
-                <Value value={data.value} />
+                <Value name={name} revision={data.modRevision} value={data.value} />
               </>
             )
           }
         </Loaded>
       </section>
-      {hasLoaded && (
-        <Versions name={name} before={before} newestRevision={current.data?.modRevision} />
-      )}
+      {hasLoaded && <Versions name={name} before={before} newest={newest} />}
     </>
   );
 }
@@ -96,25 +100,20 @@ function Facts({
 }
 
 /**
- * Lists the key's versions. `newestRevision` is the revision of its current value, or undefined if it has none.
+ * Lists the key's versions. `newest` changes whenever the key does.
  *
- * The list is not polled. It follows the key by loading again whenever `newestRevision` changes. It stops following once the user
+ * The list is not polled. It follows the key by loading again whenever `newest` changes. It stops following once the user
  * clicks in it or pages back, because a busy key's list would otherwise keep moving. "Show the newest" resumes following.
  */
-function Versions({
-  name,
-  before,
-  newestRevision,
-}: DetailProps & { readonly newestRevision: number | undefined }): VNode {
+function Versions({ name, before, newest }: DetailProps & { readonly newest: string }): VNode {
   const [wasClicked, setWasClicked] = useState(false);
   const isFollowing = before === undefined && !wasClicked;
-  // The value of `newestRevision` for which the list was requested. A change of the option `version` repeats the request.
-  const [loadedFor, setLoadedFor] = useState(newestRevision);
+  // The value of `newest` for which the list was requested. A change of the option `version` repeats the request.
+  const [loadedFor, setLoadedFor] = useState(newest);
   const history = useAnswer("history", { key: name, before }, { version: loadedFor });
   // The first request is left to finish, so that frequent writes cannot keep aborting it.
-  if (isFollowing && history.data !== undefined && loadedFor !== newestRevision)
-    setLoadedFor(newestRevision);
-  const hasNewer = before !== undefined || loadedFor !== newestRevision;
+  if (isFollowing && history.data !== undefined && loadedFor !== newest) setLoadedFor(newest);
+  const hasNewer = before !== undefined || loadedFor !== newest;
   const tools = hasNewer && !isFollowing && (
     <a class="button" href={linkWith({ before: undefined })} onClick={() => setWasClicked(false)}>
       Show the newest
@@ -125,7 +124,7 @@ function Versions({
       <Loaded from={history}>
         {({ versions, nextBeforeRevision }) => (
           <>
-            {versions.length === 0 && <Empty icon="clock" title="No versions found" />}
+            {versions.length === 0 && <None icon="clock" title="No versions found" />}
             <ol class="versions" onClick={() => setWasClicked(true)}>
               {versions.map((version, at) => (
                 <VersionRow
@@ -158,7 +157,7 @@ function VersionRow({
   version,
   isFirst,
 }: VersionProps & { readonly isFirst: boolean }): VNode {
-  const { revision, kind, unixMs, isTimeVague, by, undoCommand } = version;
+  const { revision, kind, unixMs, isTimeVague, by, undoCommand, mayDropLease } = version;
   // Whether the user has opened or closed the row; null before the first click.
   const [isOpenByClick, setIsOpenByClick] = useState<boolean | null>(null);
   const isDeletion = kind === "deleted";
@@ -187,11 +186,15 @@ function VersionRow({
       {isOpen && !isDeletion && <VersionContent name={name} version={version} />}
       {isOpen && undoCommand !== null && (
         <Command
-          lead={
+          lead={[
             isDeletion
-              ? "To undo this deletion, run this command. It asks before it writes."
-              : "To restore this version, run this command. It asks before it writes."
-          }
+              ? "To undo this deletion, run this command."
+              : "To restore this version, run this command.",
+            "It asks before it writes.",
+            mayDropLease
+              ? "If the key's lease has ended, the key returns without one, and never expires."
+              : "",
+          ].join(" ")}
           text={undoCommand}
         />
       )}
@@ -200,17 +203,18 @@ function VersionRow({
 }
 
 /** Shows what a version has changed, or its whole value if there is no diff. */
-function VersionContent({ name, version: { revision } }: VersionProps): VNode {
-  const answer = useAnswer("version", { key: name, revision }, {});
+function VersionContent({ name, version: { revision, unixMs } }: VersionProps): VNode {
+  const answer = useAnswer("version", { key: name, revision }, { version: unixMs });
   const [showsWhole, setShowsWhole] = useState(false);
   return (
     <Loaded from={answer}>
       {(data) => {
         if (data === null) return <p class="more">This version has just been compacted.</p>;
-        if (data.diff === null) return <Value value={data.value} />;
+        const whole = <Value name={name} revision={revision} value={data.value} />;
+        if (data.diff === null) return whole;
         return (
           <>
-            {showsWhole ? <Value value={data.value} /> : <Diff diff={data.diff} />}
+            {showsWhole ? whole : <Diff diff={data.diff} isText={data.value.format === "text"} />}
             <p class="more">
               <button class="link" onClick={() => setShowsWhole(!showsWhole)}>
                 {showsWhole ? "Show the differences" : "Show the whole value"}

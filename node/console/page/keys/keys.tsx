@@ -15,15 +15,14 @@ export function KeysPage({ query }: Pick<Route, "query">): VNode {
   return (
     <>
       <PageHead title="Keys" note="Values, their versions, and changes as they happen">
-        <PrefixSearch prefix={prefix} linkOf={linkOf} />
+        <PrefixSearch prefix={prefix} linkOf={linkOf} keepsEntry={key !== undefined} />
       </PageHead>
       <div class={key === undefined ? "browser" : "browser has-key"}>
         <Tree prefix={prefix} from={from} selected={key} linkOf={linkOf} />
         <div class="stack">
-          {key === undefined ? (
-            <Changes key={prefix} prefix={prefix} />
-          ) : (
-            <Detail key={key} name={key} before={Number(before) || undefined} />
+          <Changes key={`changes ${prefix}`} prefix={prefix} isHidden={key !== undefined} />
+          {key !== undefined && (
+            <Detail key={`key ${key}`} name={key} before={Number(before) || undefined} />
           )}
         </div>
       </div>

@@ -1,12 +1,12 @@
 /** Shows folders and keys as a tree. An open folder shows one page of entries at a time, however many keys it has. */
 import type { VNode } from "preact";
-import { useEffect, useState } from "preact/hooks";
-import { count, counted } from "../base/format.ts";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { count } from "../base/format.ts";
 import { Icon } from "../base/icon.tsx";
 import { Crumbs } from "../base/prefix.tsx";
 import { linkWith } from "../base/route.ts";
 import { type Answer, useAnswer } from "../base/server.ts";
-import { Empty, Loaded } from "../base/states.tsx";
+import { Given, Loaded, None, Total } from "../base/states.tsx";
 
 const TREE_REFRESH_MS = 3_000;
 /** Open folders are refreshed less often, because there may be many of them. */
@@ -44,32 +44,53 @@ export function Tree(props: {
   const mayBeKeyName = /[^/]$/.test(prefix);
   // The server escapes a space at the end of a key.
   const keyName = prefix.replace(/ $/, String.raw`\x20`);
+  // The `from` of each page that has been seen, by the `from` of the page after it.
+  const earlier = useRef(new Map<string, string | undefined>()).current;
+  if (level.data?.next) earlier.set(level.data.next.text, from);
+  // A link to another page disappears with its page, so the focus moves to the new one.
+  const tree = useRef<HTMLDivElement>(null);
+  const focusedFrom = useRef(from);
+  useEffect(() => {
+    if (tree.current === null || focusedFrom.current === from) return;
+    focusedFrom.current = from;
+    if (document.activeElement === document.body) tree.current.focus();
+  });
   return (
     <section class="card tree" aria-label="Tree">
       <header>
         <Crumbs prefix={prefix} linkOf={linkOf} />
-        <span class="muted total">{level.data && counted(level.data.keys, "key")}</span>
+        <span class="muted total">
+          <Given from={level}>{({ keys }) => <Total count={keys} noun="key" />}</Given>
+        </span>
       </header>
       {from !== undefined && (
         <p class="more">
           Starting at <span class="key">{from}</span>.{" "}
+          {earlier.get(from) !== undefined && (
+            <>
+              <a href={linkWith({ from: earlier.get(from) })}>Previous page</a> ·{" "}
+            </>
+          )}
           <a href={linkWith({ from: undefined })}>Back to the first page</a>
         </p>
       )}
       <Loaded from={level}>
         {(data) =>
           data.entries.length === 0 && data.next === null ? (
-            <NoKeys prefix={prefix} />
+            <NoKeys prefix={prefix} isFirstPage={from === undefined} />
           ) : (
             <>
-              <div role="tree" aria-label="Keys" tabIndex={0} onKeyDown={onTreeKey}>
+              <div ref={tree} role="tree" aria-label="Keys" tabIndex={0} onKeyDown={onTreeKey}>
                 <Entries level={data} prefix={prefix} selected={selected} depth={1} />
               </div>
-              {mayBeKeyName && from === undefined && data.entries[0]?.text !== keyName && (
-                <p class="more">
-                  No current key has exactly this name. <DeletedLink name={prefix} />
-                </p>
-              )}
+              {mayBeKeyName &&
+                level.state === "current" &&
+                from === undefined &&
+                data.entries[0]?.text !== keyName && (
+                  <p class="more">
+                    No current key has exactly this name. <DeletedLink name={prefix} />
+                  </p>
+                )}
             </>
           )
         }
@@ -78,15 +99,22 @@ export function Tree(props: {
   );
 }
 
-function NoKeys({ prefix }: { readonly prefix: string }): VNode {
+function NoKeys({
+  prefix,
+  isFirstPage,
+}: {
+  readonly prefix: string;
+  readonly isFirstPage: boolean;
+}): VNode {
+  if (!isFirstPage) return <None icon="search" title="There are no further keys" />;
   return prefix === "" ? (
-    <Empty icon="search" title="There are no keys">
+    <None icon="search" title="There are no keys">
       To add one, run <code>quorate ctl put greeting hello</code>
-    </Empty>
+    </None>
   ) : (
-    <Empty icon="search" title="No current key has this prefix">
+    <None icon="search" title="No current key has this prefix">
       The search matches only the beginning of a key. <DeletedLink name={prefix} />
-    </Empty>
+    </None>
   );
 }
 
@@ -101,6 +129,11 @@ function DeletedLink({ name }: { readonly name: string }): VNode {
 /** Returns the link to a key's details. Clearing the parameter `before` makes them list the newest versions. */
 function linkToKey(key: string): string {
   return linkWith({ key, before: undefined });
+}
+
+function reveal(element: HTMLElement | null): void {
+  // A new element is not in the document yet.
+  requestAnimationFrame(() => element?.scrollIntoView({ block: "nearest" }));
 }
 
 function Entries({ level, ...place }: Place & { readonly level: Level }): VNode {
@@ -123,6 +156,7 @@ function Entries({ level, ...place }: Place & { readonly level: Level }): VNode 
             aria-level={place.depth}
             aria-selected={entry.text === place.selected}
             href={linkToKey(entry.text)}
+            ref={entry.text === place.selected ? reveal : null}
           >
             <Icon name="key" />
             <Name entry={entry} prefix={place.prefix} />

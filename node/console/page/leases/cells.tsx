@@ -14,7 +14,7 @@ export function clientCell(client: ShownClient | null | undefined): VNode | null
   const { address, user, member, closedUnixMs } = client;
   return (
     <>
-      <span class="key">{address}</span>{" "}
+      <span class="key address">{address}</span>{" "}
       {closedUnixMs !== null && <Badge tone="info">disconnected</Badge>}
       <p class="muted">{[user, member && `via ${member}`].filter(Boolean).join(" ")}</p>
     </>

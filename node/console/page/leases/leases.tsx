@@ -22,7 +22,7 @@ import {
 import { PrefixSearch } from "../base/prefix.tsx";
 import { linkTo, linkWith, type Route } from "../base/route.ts";
 import { useAnswer } from "../base/server.ts";
-import { Empty, Loaded } from "../base/states.tsx";
+import { Given, Loaded, None, Total } from "../base/states.tsx";
 import { type Column, numberColumn, Table } from "../base/table.tsx";
 import { clientCell, keysCell, remainingCell } from "./cells.tsx";
 
@@ -79,37 +79,42 @@ const LEASE_COLUMNS: readonly Column<ShownLease>[] = [
 
 /** Lists the leases. If the URL has the parameter `lease`, as a link from a key does, lists only that lease. */
 function Leases({ query: { lease } }: ViewProps): VNode {
-  const report = useAnswer("leases", {}, { everyMs: EVERY_MS });
+  const report = useAnswer("leases", { id: lease }, { everyMs: EVERY_MS });
   const tools = lease !== undefined && (
     <a class="button" href={linkWith({ lease: undefined })}>
       Show all
     </a>
   );
   return (
-    <Card title="Leases" note={report.data && count(report.data.total)} tools={tools}>
+    <Card
+      title="Leases"
+      note={
+        lease === undefined && (
+          <Given from={report}>{({ total }) => <Total count={total} noun="lease" />}</Given>
+        )
+      }
+      tools={tools}
+    >
       <Loaded from={report}>
-        {({ leases, total }) => {
-          const rows = leases.filter(({ id }) => lease === undefined || id === lease);
-          return (
-            <>
-              {rows.length === 0 ? (
-                <Empty
-                  icon="clock"
-                  title={lease === undefined ? "There are no leases" : "This lease is not listed"}
-                >
-                  See the <a href={linkTo("leases", { view: "ended" })}>leases that have ended</a>.
-                </Empty>
-              ) : (
-                <Table columns={LEASE_COLUMNS} rows={rows} idOf={({ id }) => id} />
-              )}
-              {leases.length < total && (
-                <p class="more">
-                  Showing {count(leases.length)} of {counted(total, "lease")}.
-                </p>
-              )}
-            </>
-          );
-        }}
+        {({ leases, total }) => (
+          <>
+            {leases.length === 0 ? (
+              <None
+                icon="clock"
+                title={lease === undefined ? "There are no leases" : "This lease does not exist"}
+              >
+                See the <a href={linkTo("leases", { view: "ended" })}>leases that have ended</a>.
+              </None>
+            ) : (
+              <Table columns={LEASE_COLUMNS} rows={leases} idOf={({ id }) => id} />
+            )}
+            {leases.length < total && (
+              <p class="more">
+                Showing {count(leases.length)} of {counted(total, "lease")}.
+              </p>
+            )}
+          </>
+        )}
       </Loaded>
     </Card>
   );
@@ -138,7 +143,7 @@ function EndedLeases({ query }: ViewProps): VNode {
         {({ ended, more }) => (
           <>
             {ended.length === 0 ? (
-              <Empty icon="clock" title="No ended leases were recorded in this period" />
+              <None icon="clock" title="No ended leases were recorded in this period" />
             ) : (
               <Table
                 columns={ENDED_COLUMNS}
@@ -171,10 +176,10 @@ const LOCK_COLUMNS: readonly Column<ShownLock>[] = [
       </>
     ),
   },
+  { title: "Holder", cell: ({ holder }) => clientCell(holder.lease?.holder), isWide: true },
   {
-    title: "Holder",
-    cell: ({ holder }) =>
-      clientCell(holder.lease?.holder) ?? <code>{holder.lease?.id ?? "no lease"}</code>,
+    title: "Lease",
+    cell: ({ holder }) => holder.lease && <code>{holder.lease.id}</code>,
     isWide: true,
   },
   {
@@ -217,10 +222,13 @@ function Locks({ query: { prefix = "" } }: ViewProps): VNode {
         {({ locks, more }) => (
           <>
             {locks.length === 0 ? (
-              <Empty icon="leases" title="No locks are held">
+              <None
+                icon="leases"
+                title={prefix === "" ? "No locks are held" : "No lock has this prefix"}
+              >
                 Locks and elections of <code>quorate ctl</code> and of etcd's client libraries
                 appear here.
-              </Empty>
+              </None>
             ) : (
               <Table columns={LOCK_COLUMNS} rows={locks} idOf={({ name }) => name.text} />
             )}
@@ -250,7 +258,7 @@ const WATCHER_COLUMNS: readonly Column<ShownWatcher>[] = [
   },
   {
     title: "Client",
-    cell: ({ client }) => client.address && <span class="key">{client.address}</span>,
+    cell: ({ client }) => client.address && <span class="key address">{client.address}</span>,
     isWide: true,
   },
   { title: "User", cell: ({ client }) => client.user },
@@ -266,12 +274,15 @@ const WATCHER_COLUMNS: readonly Column<ShownWatcher>[] = [
 function Watchers(): VNode {
   const report = useAnswer("watchers", {}, { everyMs: EVERY_MS });
   return (
-    <Card title="Watchers" note={report.data && count(report.data.total)}>
+    <Card
+      title="Watchers"
+      note={<Given from={report}>{({ total }) => <Total count={total} noun="watcher" />}</Given>}
+    >
       <Loaded from={report}>
         {({ watchers, total }) => (
           <>
             {watchers.length === 0 ? (
-              <Empty icon="eye" title="No watchers to show" />
+              <None icon="eye" title="No watchers to show" />
             ) : (
               <Table
                 columns={WATCHER_COLUMNS}

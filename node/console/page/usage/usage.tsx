@@ -26,18 +26,21 @@ import {
   PERIOD_MS,
   Stat,
 } from "../base/parts.tsx";
+import type { Known } from "../base/known.ts";
 import { Crumbs } from "../base/prefix.tsx";
 import { linkTo, linkWith, type Route } from "../base/route.ts";
 import { useAnswer } from "../base/server.ts";
-import { Empty, Loaded } from "../base/states.tsx";
+import { Given, Loaded, None } from "../base/states.tsx";
 import { type Column, numberColumn, Table } from "../base/table.tsx";
+import type { Pulse } from "../cluster/pulse.ts";
 import { ScanOffer, useScan } from "./scan.tsx";
 import { type Tile, Treemap } from "./treemap.tsx";
 import { NearlyFull, Writers } from "./writers.tsx";
 import "./usage.css";
 
-/** The console's server reuses a count until it is this old, so asking more often would bring nothing new. */
+/** A count costs a member processor time. It is repeated this often, and whenever the store's size changes by `SIZE_STEP`. */
 const USAGE_EVERY_MS = 30_000;
+const SIZE_STEP = 1.05;
 const WRITERS_EVERY_MS = 5_000;
 const OTHER_COLOR = "#8892a4";
 
@@ -57,45 +60,73 @@ const GROWTH_PERIOD: Choice<"24h" | "7d"> = {
 
 type Row = UsageRow & Pick<Tile, "color" | "href">;
 
-export function UsagePage({ query }: Pick<Route, "query">): VNode {
+export function UsagePage({
+  query,
+  pulse,
+}: Pick<Route, "query"> & { readonly pulse: Pulse }): VNode {
   const { prefix = "" } = query;
   const [by, growth] = [chosenValue(GROUP_BY, query), chosenValue(GROWTH_PERIOD, query)];
 
   const grouping = by === "auto" ? undefined : by;
-  const writers = useAnswer("writers", { prefix }, { everyMs: WRITERS_EVERY_MS, isCheap: true });
+  const writers = useAnswer(
+    "writers",
+    { prefix },
+    { everyMs: WRITERS_EVERY_MS, isCheap: true, version: pulse.version },
+  );
+  const sizes = pulse.overview.data?.members.map(({ status }) => status?.usedBytes ?? 0) ?? [];
+  const version = `${pulse.version} ${Math.round(Math.log(Math.max(1, ...sizes)) / Math.log(SIZE_STEP))}`;
   const scan = useScan(prefix, grouping);
   const countedByMember = useAnswer(
     "usage",
     { prefix, by: grouping },
-    { everyMs: USAGE_EVERY_MS, backMs: PERIOD_MS[growth] },
+    { everyMs: USAGE_EVERY_MS, backMs: PERIOD_MS[growth], version },
   );
   // The result of a scan, if the user has run one, takes the place of the member's count.
-  const usage = scan.data === undefined ? countedByMember : scan;
+  const usage: Known<UsageReport | null> = scan.data === undefined ? countedByMember : scan;
   const data = usage.data ?? undefined;
   const subtitle = useMemo(
     () => (data === undefined ? "What fills the store" : asOfText(data)),
     [data],
   );
-  const rows = data === undefined ? [] : rowsOf(data);
-  const limits = data === undefined ? [] : limitsWithoutRow(data);
   return (
     <>
       <PageHead title="Usage" note={subtitle} />
-      {writers.data !== undefined && <NearlyFull {...writers.data} />}
-      {data !== undefined && <Summary {...data} />}
+      {writers.state !== "old" && writers.data !== undefined && <NearlyFull {...writers.data} />}
+      <Given from={usage}>{(report) => report && <Summary {...report} />}</Given>
       <Writers from={writers} />
       <section class="card" aria-label="Sizes">
         <header>
           <Crumbs prefix={prefix} linkOf={(above) => linkWith({ prefix: above })} />
+          {scan.data !== undefined && (
+            <button class="button" onClick={scan.start}>
+              Read again
+            </button>
+          )}
           <Choices choice={GROUP_BY} value={by} />
         </header>
         <Loaded from={usage}>
           {(report) => (report === null ? <ScanOffer {...scan} /> : <Sizes {...report} />)}
         </Loaded>
       </section>
-      {data !== undefined && rows.length > 0 && (
+      <Given from={usage}>{(report) => report && <Tables data={report} growth={growth} />}</Given>
+    </>
+  );
+}
+
+function Tables({
+  data,
+  growth,
+}: {
+  readonly data: UsageReport;
+  readonly growth: keyof typeof GROWTH_PERIOD.labels;
+}): VNode {
+  const [rows, limits] = [rowsOf(data), limitsWithoutRow(data)];
+  return (
+    <>
+      {rows.length > 0 && (
         <Card
           title={`By ${data.by}`}
+          note={data.writesMs > 0 && `Writes in the last ${span(data.writesMs)}`}
           tools={data.sinceUnixMs !== null && <Choices choice={GROWTH_PERIOD} value={growth} />}
         >
           <Table
@@ -110,7 +141,7 @@ export function UsagePage({ query }: Pick<Route, "query">): VNode {
           <Table columns={LIMIT_COLUMNS} rows={limits} idOf={(limit) => limit.prefix.text} />
         </Card>
       )}
-      {data !== undefined && data.largest.length > 0 && (
+      {data.largest.length > 0 && (
         <Card title="Largest values">
           <Table columns={LARGEST_COLUMNS} rows={data.largest} idOf={({ key }) => key.text} />
         </Card>
@@ -121,7 +152,7 @@ export function UsagePage({ query }: Pick<Route, "query">): VNode {
 
 function Sizes(report: UsageReport): VNode {
   const rows = rowsOf(report);
-  if (rows.length === 0) return <Empty icon="usage" title="Nothing is stored here" />;
+  if (rows.length === 0) return <None icon="usage" title="Nothing is stored here" />;
   return (
     <>
       <Treemap tiles={rows.map(tileOf)} />
@@ -139,15 +170,18 @@ function asOfText({ revision, ageMs }: UsageReport): string {
   return `As of ${moment(Date.now() - (ageMs ?? 0))}, revision ${count(revision)}`;
 }
 
-function Summary({ total, space, sinceUnixMs }: UsageReport): VNode {
+function Summary({ total, space, sinceUnixMs, writesMs, isPartial }: UsageReport): VNode {
   const { keys, liveBytes, historyBytes, grewBytes, writesPerSecond } = total;
   const quotaShare = space?.quotaBytes ? space.quotaUsedBytes / space.quotaBytes : null;
   const tone = fillTone(quotaShare ?? 0);
   return (
     <dl class="stats">
       <Stat
-        title="Keys"
-        note={writesPerSecond !== null && `${rough(writesPerSecond)} writes per second`}
+        title={isPartial ? "Keys that you may read" : "Keys"}
+        note={
+          writesPerSecond !== null &&
+          `${rough(writesPerSecond)} writes per second in the last ${span(writesMs)}`
+        }
       >
         {count(keys)}
       </Stat>

@@ -3,6 +3,7 @@ import type { VNode } from "preact";
 import { span } from "../../../../src/base/time-text.ts";
 import { NEAR_FULL_MS } from "../../../../src/reports/usage-report.ts";
 import {
+  acceptedBytesPerSecond,
   busiestWriters,
   prefixTextOf,
   rejectedText,
@@ -11,10 +12,10 @@ import {
 } from "../../../../src/reports/writers-report.ts";
 import { bytes, rough } from "../base/format.ts";
 import { Icon } from "../base/icon.tsx";
+import type { Known } from "../base/known.ts";
 import { Card } from "../base/parts.tsx";
 import { linkWith } from "../base/route.ts";
-import type { Polled } from "../base/server.ts";
-import { Loaded } from "../base/states.tsx";
+import { Loaded, None } from "../base/states.tsx";
 import { type Column, numberColumn, Table } from "../base/table.tsx";
 
 export function NearlyFull({ fullInMs }: WritersReport): VNode | null {
@@ -30,7 +31,7 @@ export function NearlyFull({ fullInMs }: WritersReport): VNode | null {
   );
 }
 
-export function Writers({ from }: { readonly from: Polled<WritersReport> }): VNode {
+export function Writers({ from }: { readonly from: Known<WritersReport> }): VNode {
   // The period over which the rates are averaged. It is 0 until a report has arrived.
   const windowMs = from.data?.windowMs ?? 0;
   return (
@@ -44,7 +45,7 @@ export function Writers({ from }: { readonly from: Polled<WritersReport> }): VNo
               idOf={({ client, prefix }) => `${prefix.base64} ${client}`}
             />
           ) : (
-            windowMs > 0 && <p class="more">No writes were counted.</p>
+            <None icon="usage" title="No writes were counted" />
           )
         }
       </Loaded>
@@ -68,8 +69,18 @@ const COLUMNS: readonly Column<Writer>[] = [
         </a>
       ),
   },
-  numberColumn("Writes/s", ({ writesPerSecond }) => writesPerSecond, rough),
-  numberColumn("Bytes/s", ({ bytesPerSecond }) => bytesPerSecond, bytes),
-  { title: "Rejected", cell: rejectedText },
+  numberColumn(
+    "Stored writes/s",
+    (writer) => writer.writesPerSecond - writer.rejectedPerSecond,
+    rough,
+  ),
+  numberColumn("Stored bytes/s", acceptedBytesPerSecond, bytes),
+  {
+    title: "Rejected",
+    cell: (writer) =>
+      writer.rejectedPerSecond === 0
+        ? null
+        : `${rejectedText(writer)} (${rough(writer.rejectedPerSecond)}/s)`,
+  },
   { title: "Members", cell: ({ members }) => members.join(", ") },
 ];
