@@ -60,7 +60,7 @@ export function isOnlyAlarmLeft({ members, alarms }: Evidence): boolean {
   return alarms.some(({ type }) => type === "nospace") && members.every(hasRoom);
 }
 
-/** Returns the advice for a full or nearly full store, beginning with the step that frees the most. `total` is null if unknown. */
+/** Returns the advice for a full or nearly full store, beginning with the step that frees the most. `total` may be unknown. */
 export function quotaRemedy(evidence: Evidence, total: UsageFigures | null): string {
   if (isOnlyAlarmLeft(evidence))
     return "The store has room again, so only the alarm is left. Run `quorate ctl alarm disarm`.";
