@@ -33,14 +33,23 @@ it("one member's growth by more than a tenth is a miss", () => {
   };
   assert.deepEqual(complaintsOf(endingWith(within)), []);
   for (const change of [
-    { heapMiB: 111, codeMiB: 51 },
     { heapMiB: 107 },
-    { externalMiB: 121 },
+    { heapMiB: 100, codeMiB: 33 },
+    { externalMiB: 117 },
     { openFiles: 111 },
     { storeMiB: 127 },
     { walMiB: 370 },
   ])
     assert.match(complaintsOf(endingWith(change)).join("\n"), /^grown: m1: .*$/);
+});
+
+it("compiled code is not growth, and does not hide the growth of data", () => {
+  const compiled = { heapMiB: 200, codeMiB: 140 };
+  assert.deepEqual(complaintsOf(endingWith(compiled)), []);
+  assert.deepEqual(complaintsOf(endingWith({ ...compiled, heapMiB: 207, externalMiB: 110 })), [
+    "grown: m1: heap without code, MiB: 60 to 67",
+    "grown: m1: heap and buffers without code, MiB: 160 to 177",
+  ]);
 });
 
 it("slower members are a miss, but a slower machine or one slow round is not", () => {

@@ -53,11 +53,7 @@ export interface Growth {
 }
 
 const RECOVERY_SECONDS_MAX = 2;
-/**
- * In an hour, the heap comes close to this limit, and the heap with its buffers can exceed it. Half of the heap's growth is code,
- * which V8 optimizes once a rarely used function has run often enough. The records of events, ended leases, and authors also
- * grow, up to their limits.
- */
+/** The records of events, ended leases, and authors use part of this allowance, since they grow up to their limits. */
 const GROWTH_MAX = 1.1;
 /** Space is freed in whole files, so two like moments can differ by a value file. */
 const STORE_SLACK_MIB = 16;
@@ -72,6 +68,11 @@ function cpuRatio({ rounds }: Measurement): number {
   return median(rounds.map((round) => round.membersMicroseconds / round.clientMicroseconds));
 }
 
+/** Compiled code is no leak: V8 optimizes a rarely used function whenever it has run often enough, which can take hours. */
+function dataMiB({ heapMiB, codeMiB }: MemberFigures): number {
+  return heapMiB - codeMiB;
+}
+
 export function growthsOf(first: Measurement, last: Measurement): Growth[] {
   const growth = (name: string, of: (each: Measurement) => number, slack = 0): Growth => ({
     name,
@@ -84,9 +85,8 @@ export function growthsOf(first: Measurement, last: Measurement): Growth[] {
       growth(`m${at}: ${name}`, ({ members }) => members.map(of)[at] ?? Number.NaN, slack),
     );
   return [
-    ...ofEach("heap, MiB", ({ heapMiB }) => heapMiB),
-    ...ofEach("heap without code, MiB", ({ heapMiB, codeMiB }) => heapMiB - codeMiB),
-    ...ofEach("heap and buffers, MiB", ({ heapMiB, externalMiB }) => heapMiB + externalMiB),
+    ...ofEach("heap without code, MiB", dataMiB),
+    ...ofEach("heap and buffers without code, MiB", (member) => dataMiB(member) + member.externalMiB),
     ...ofEach("open files", ({ openFiles }) => openFiles),
     ...ofEach("store, MiB", ({ storeMiB }) => storeMiB, STORE_SLACK_MIB),
     ...ofEach("WAL, MiB", ({ walMiB }) => walMiB, WAL_SLACK_MIB),
