@@ -25,15 +25,26 @@ export interface Family {
   readonly labelNames: readonly string[];
 }
 
-/** One line of a scrape, in the form that prom-client's types declare for the `get` method of a metric. */
-type Line = MetricValueWithName<string>;
+/** One line of a scrape. prom-client formats `labels` anew for each line, but remembers the text of each `sharedLabels`. */
+type Line = MetricValueWithName<string> & { readonly sharedLabels: Labels };
 
 const NO_LABELS: Labels = {};
 
-/** A registry needs only `name` and `get` of a metric: prom-client's aggregator registers such objects too. */
+/**
+ * A registry needs only `name` and `get` of a metric: prom-client's aggregator registers such objects too. For a scrape, it
+ * prefers `getForPromString`, which may return `sharedLabels`, as its own histograms do.
+ */
 function register(registry: Registry, family: Family, read: () => Line[]): void {
-  const metric = { ...family, get: async () => ({ ...family, values: read() }) };
+  const metric = {
+    ...family,
+    get: async () => ({ ...family, values: read().map(withAllLabels) }),
+    getForPromString: async () => ({ ...family, values: read() }),
+  };
   registry.registerMetric(metric as unknown as Metric);
+}
+
+function withAllLabels({ sharedLabels, labels, ...line }: Line): MetricValueWithName<string> {
+  return { ...line, labels: { ...labels, ...sharedLabels } };
 }
 
 /** Adds a gauge or counter without labels. It has no sample while `read` returns null. */
@@ -74,7 +85,7 @@ export function exposeLabeled(
   read: () => readonly Sample[],
 ): void {
   register(registry, { name, help, type, labelNames }, () =>
-    read().map(([labels, value]) => ({ labels, value })),
+    read().map(([labels, value]) => ({ labels: NO_LABELS, sharedLabels: labels, value })),
   );
 }
 
@@ -104,15 +115,16 @@ export function exposeHistograms(
         cumulative += counts[at] ?? 0;
         return {
           metricName: bucket,
-          labels: { le: String(bound), ...labels },
+          labels: { le: String(bound) },
+          sharedLabels: labels,
           value: cumulative,
         };
       });
       return [
         ...buckets,
-        { metricName: bucket, labels: { le: "+Inf", ...labels }, value: count },
-        { metricName: `${name}_sum`, labels, value: sum },
-        { metricName: `${name}_count`, labels, value: count },
+        { metricName: bucket, labels: { le: "+Inf" }, sharedLabels: labels, value: count },
+        { metricName: `${name}_sum`, labels: NO_LABELS, sharedLabels: labels, value: sum },
+        { metricName: `${name}_count`, labels: NO_LABELS, sharedLabels: labels, value: count },
       ];
     }),
   );
