@@ -17,7 +17,7 @@ const GROUPS: readonly (readonly [title: string, text: string, pattern: RegExp])
   ["gRPC", "`grpc_server_handling_seconds` needs `--metrics=extensive`.", /^grpc_/],
   [
     "Process",
-    "The `nodejs_…` metrics of [prom-client](https://github.com/siimon/prom-client#default-metrics) come in addition.",
+    "The `nodejs_…` metrics of [prom-client](https://github.com/siimon/prom-client#default-metrics) come in addition. The statistics of `nodejs_eventloop_lag_…` have one sample for each iteration of the event loop.",
     /^/,
   ],
 ];

@@ -1,6 +1,8 @@
 /** The text of a scrape, and the statistics in it. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { performance } from "node:perf_hooks";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Counter, Gauge, Histogram as ClientHistogram, Registry } from "prom-client";
 
 import { MemberRegistry } from "../../../../../node/server/metrics/scrapes.ts";
@@ -223,6 +225,26 @@ describe("a scrape", () => {
     const handled = metrics.get("promhttp_metric_handler_requests_total");
     assert.equal(valueOf(handled, { code: "200" }), 1);
     assert.ok(metrics.has("nodejs_heap_size_used_bytes"));
+  });
+
+  it("has the longest delay of the event loop since the previous scrape", async () => {
+    const registry = new MemberRegistry();
+    const longest = async (): Promise<number | undefined> =>
+      valueOf(parseMetrics(await registry.metrics()).get("nodejs_eventloop_lag_max_seconds"));
+    await sleep(5);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
+    await sleep(5);
+    assert.ok(Number(await longest()) >= 0.04);
+    assert.equal(await longest(), 0);
+  });
+
+  it("leaves no timer that keeps waking the event loop", async () => {
+    await new MemberRegistry().metrics();
+    const iterations = (): number => performance.nodeTiming.uvMetricsInfo.loopCount;
+    await sleep(50);
+    const before = iterations();
+    await sleep(400);
+    assert.ok(iterations() - before < 15, `${iterations() - before} iterations`);
   });
 });
 
