@@ -11,6 +11,8 @@ const FREE_BYTES_MAX = 8 * 1024 * 1024;
 /** Free buffers by size. The last one was used last, so it may still be in the processor's cache. */
 const free: Buffer[][] = Array.from({ length: POWER_MAX - POWER_MIN + 1 }, () => []);
 let freeBytes = 0;
+/** The lowest `freeBytes` since the last `dropSpareBuffers`. */
+let spareBytes = 0;
 
 // The first time that a thread calls `release`, V8 discards all optimized code that uses typed arrays. So make that first call
 // now, while there is no such code yet.
@@ -31,6 +33,7 @@ export function takeBuffer(size: number): Buffer {
 export function takeFreeBuffer(size: number): Buffer | null {
   const buffer = free[powerOf(size) - POWER_MIN]?.pop() ?? null;
   freeBytes -= buffer?.length ?? 0;
+  spareBytes = Math.min(spareBytes, freeBytes);
   return buffer;
 }
 
@@ -55,6 +58,13 @@ export function dropFreeBuffers(): void {
   while (freeBytes > 0) dropOne();
 }
 
+/** Frees as much of the pool as was never in use since the last call. A steady load so keeps the buffers that it needs. */
+export function dropSpareBuffers(): void {
+  const neededBytes = freeBytes - spareBytes;
+  while (freeBytes > neededBytes) dropOne();
+  spareBytes = freeBytes;
+}
+
 /** Drops a buffer of the size that takes the most memory, so that a size that is no longer used leaves room for the others. */
 function dropOne(): void {
   const bytesOf = (buffers: readonly Buffer[]): number =>
@@ -62,6 +72,7 @@ function dropOne(): void {
   const largestList = free.reduce((a, b) => (bytesOf(b) > bytesOf(a) ? b : a));
   const buffer = largestList.shift() as Buffer;
   freeBytes -= buffer.length;
+  spareBytes = Math.min(spareBytes, freeBytes);
   release(buffer.buffer as ArrayBuffer);
 }
 

@@ -15,12 +15,15 @@
  * - With a few writes per second, the event loop looks idle, but the collection would delay those writes.
  * - In a short pause between two bursts, the collection would discard optimized code. V8 does that for every function that refers
  *   to a kind of object of which none is alive, as is the case between requests.
+ *
+ * Memory outside of V8's heap needs no collection, so it is also returned under load, by a "trim" every few seconds.
  */
 import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
-import { dropFreeBuffers } from "../../../src/base/buffer-pool.ts";
+import { dropFreeBuffers, dropSpareBuffers } from "../../../src/base/buffer-pool.ts";
 import { dropFreeSegments } from "../../../src/grpc/send/output.ts";
 import { collectGarbage } from "../../../src/process/collect-garbage.ts";
+import { openLibc } from "../../../src/process/libc.ts";
 import { threadCpuMs } from "./thread-cpu.ts";
 
 /** What the reclaimer measures and does in the process. */
@@ -43,6 +46,8 @@ export interface ProcessMemory {
   dropPools(): void;
   /** Collects garbage and returns pages to the system. Blocks the event loop. */
   collect(): void;
+  /** Returns spare buffers and the free pages of malloc to the system. Blocks the event loop. */
+  trim(): void;
 }
 
 export const RECLAIMER_TICK_MS = 500;
@@ -85,6 +90,12 @@ const COLLECTION_MS_PER_MIB = 1.5;
 const COST_DECAY = 0.983;
 /** The factor by which `#slowdown` shrinks in each tick in which a collection is due. It halves in four seconds. */
 const SLOWDOWN_DECAY = 0.92;
+/** The least time between two trims. Each page that is needed again after a trim costs a page fault. */
+const TRIM_EVERY_MS = 2_000;
+/** After a trim, the next one also waits this many times as long as that trim took. */
+const TRIM_WAIT_FACTOR = 200;
+/** A trim takes about 0.2 ms for each MiB that it returns. A larger process could stall, and would gain little. */
+const TRIM_RESIDENT_BYTES_MAX = 384 * MIB;
 
 export class MemoryReclaimer {
   readonly #memory: ProcessMemory;
@@ -96,6 +107,9 @@ export class MemoryReclaimer {
   #afterCollectionBytes = 0;
   readonly #residentBytesAtStart: number;
   #notBeforeMs: number;
+  #trimNotBeforeMs: number;
+  /** Whether the member was used since the last trim. */
+  #needsTrim = false;
   /** The estimated processor time that a collection takes for each MiB of the heap. */
   #msPerMiB = COLLECTION_MS_PER_MIB;
   /** Ratio of elapsed time to processor time in the last collection. It exceeds 1 if other processes took the processor. */
@@ -105,6 +119,7 @@ export class MemoryReclaimer {
     this.#memory = memory;
     this.#pauseMsMax = electionMs / ELECTION_TIMEOUT_PARTS;
     this.#notBeforeMs = memory.now() + START_DELAY_MS;
+    this.#trimNotBeforeMs = memory.now() + TRIM_EVERY_MS;
     this.#residentBytesAtStart = memory.residentBytes();
   }
 
@@ -119,6 +134,8 @@ export class MemoryReclaimer {
     if (this.#idleTicks === IDLE_TICKS) memory.dropPools();
     const nowMs = memory.now();
     if (writes > 0 || busyShare > IDLE_BUSY_SHARE_MAX) this.#usedAtMs = nowMs;
+    this.#needsTrim ||= this.#usedAtMs === nowMs;
+    if (this.#needsTrim && nowMs >= this.#trimNotBeforeMs) this.#trim();
     if (this.#idleTicks < IDLE_TICKS || nowMs < this.#notBeforeMs) return false;
     if (memory.residentBytes() < this.#residentBytesMin(busyShare, nowMs)) return false;
     const heapMiB = memory.heapBytes() / MIB;
@@ -133,6 +150,15 @@ export class MemoryReclaimer {
     return true;
   }
 
+  #trim(): void {
+    const memory = this.#memory;
+    const beganMs = memory.now();
+    if (memory.residentBytes() <= TRIM_RESIDENT_BYTES_MAX) memory.trim();
+    const tookMs = memory.now() - beganMs;
+    this.#trimNotBeforeMs = beganMs + Math.max(TRIM_EVERY_MS, tookMs * TRIM_WAIT_FACTOR);
+    this.#needsTrim = false;
+  }
+
   /** Collects garbage, and records the cost, which decides when the next collection may run. */
   #collect(heapMiB: number, beganMs: number): void {
     const memory = this.#memory;
@@ -145,6 +171,7 @@ export class MemoryReclaimer {
     this.#msPerMiB = Math.max(COLLECTION_MS_PER_MIB, (processorMs - COLLECTION_FIXED_MS) / heapMiB);
     this.#slowdown = Math.max(1, elapsedMs / Math.max(1, processorMs));
     this.#notBeforeMs = endedMs + elapsedMs * WAIT_FACTOR;
+    this.#trim();
     this.#afterCollectionBytes = memory.residentBytes();
     // Resets the measurement, so that the collection itself does not count as load.
     memory.busy();
@@ -174,6 +201,7 @@ export function processMemory(
 ): ProcessMemory {
   let last = performance.eventLoopUtilization();
   let lastTotal = totalWrites();
+  let trimMalloc: (() => void) | null = null;
   return {
     now: () => performance.now(),
     processorMs: threadCpuMs,
@@ -206,5 +234,19 @@ export function processMemory(
       trimCaches();
       collectGarbage();
     },
+    trim: () => {
+      dropSpareBuffers();
+      (trimMalloc ??= openMallocTrim())();
+    },
   };
+}
+
+/** By itself, glibc returns only the free pages at the end of its heap. Other C libraries lack this function. */
+function openMallocTrim(): () => void {
+  try {
+    const { functions } = openLibc({ malloc_trim: { return: "i32", arguments: ["u64"] } });
+    return () => void functions.malloc_trim(0n);
+  } catch {
+    return () => {};
+  }
 }

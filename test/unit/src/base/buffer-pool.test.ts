@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import { dropFreeBuffers, giveBuffer, takeBuffer } from "../../../../src/base/buffer-pool.ts";
+import {
+  dropFreeBuffers,
+  dropSpareBuffers,
+  giveBuffer,
+  takeBuffer,
+} from "../../../../src/base/buffer-pool.ts";
 
 const MIB = 1024 * 1024;
 
@@ -21,6 +26,17 @@ describe("the pool of buffers", () => {
     assert.equal(again.buffer, first.buffer);
     assert.equal(again.length, 128 * 1024);
     assert.notEqual(takeBuffer(100_000).buffer, first.buffer);
+  });
+
+  it("frees the buffers of a burst while a smaller load goes on, and keeps those of that load", () => {
+    const burst = Array.from({ length: 6 }, () => takeBuffer(MIB));
+    for (const buffer of burst) giveBuffer(buffer);
+    const kept = Array.from({ length: 3 }, () => {
+      for (const buffer of [takeBuffer(MIB), takeBuffer(MIB)]) giveBuffer(buffer);
+      dropSpareBuffers();
+      return burst.filter(({ length }) => length > 0).length;
+    });
+    assert.deepEqual(kept, [6, 2, 2]);
   });
 
   it("frees what exceeds 8 MiB, and makes room for another size", () => {

@@ -24,6 +24,8 @@ class World implements ProcessMemory {
   processor = 0;
   collections = 0;
   poolDrops = 0;
+  trims = 0;
+  trimMs = 0;
   reclaimer = new MemoryReclaimer(this, ELECTION_MS);
 
   now(): number {
@@ -56,6 +58,11 @@ class World implements ProcessMemory {
 
   dropPools(): void {
     this.poolDrops++;
+  }
+
+  trim(): void {
+    this.time += this.trimMs;
+    this.trims++;
   }
 
   collect(): void {
@@ -268,4 +275,45 @@ it("the pools of buffers are emptied once after each burst, even if no collectio
   world.load = 0;
   assert.equal(world.ticks(100), 0);
   assert.equal(world.poolDrops, before + 1);
+});
+
+describe("a trim", () => {
+  function trimsIn(world: World, ticks: number): number {
+    const before = world.trims;
+    world.ticks(ticks);
+    return world.trims - before;
+  }
+
+  it("follows a collection, runs every two seconds under load and once after it, and not at rest", () => {
+    const world = new World();
+    assert.equal(trimsIn(world, 100), 1);
+    assert.equal(world.collections, 1);
+    world.load = 1;
+    assert.equal(trimsIn(world, 40), 10);
+    world.load = 0;
+    assert.equal(trimsIn(world, 100), 1);
+  });
+
+  it("is rare if it is slow, and is left out in a large process", () => {
+    const world = new World();
+    world.load = 1;
+    world.trimMs = 100;
+    assert.equal(trimsIn(world, 120), 3);
+    world.liveMiB = 400;
+    assert.equal(trimsIn(world, 120), 0);
+  });
+
+  it("returns freed buffers that lie between live ones", async () => {
+    const module = new URL("../../../../../node/base/runtime/memory-reclaimer.ts", import.meta.url);
+    const script = `
+      const memory = (await import(${JSON.stringify(module.href)})).processMemory();
+      const buffers = Array.from({ length: 2000 }, () => new Uint8Array(32_000).fill(1).buffer);
+      for (const [at, buffer] of buffers.entries()) if (at % 10 < 9) buffer.transfer(0);
+      const before = memory.residentBytes();
+      memory.trim();
+      console.log(String(before - memory.residentBytes()), buffers.length);`;
+    const flags = ["--input-type=module", "-e", script];
+    const { stdout } = await promisify(execFile)(process.execPath, flags);
+    assert.ok(Number.parseInt(stdout, 10) > 30 * MIB, stdout);
+  });
 });
