@@ -83,7 +83,7 @@ export class RangeReply implements LongReply {
   #sendingBytes = 0;
   /** The memory that the reply will probably need. The reply counts with at least this much in its account. */
   #expectedBytes: number;
-  /** Keeps the rows readable while the reply is set aside, with the memory that they had; null otherwise. */
+  /** Keeps the rows readable while the reply is set aside, with the memory that they will need; null otherwise. */
   #aside: { readonly pin: Pin; readonly bytes: number } | null = null;
   /** The work for which the next part waits; null if there is none. */
   #work: Promise<unknown> | null = null;
@@ -98,7 +98,7 @@ export class RangeReply implements LongReply {
     this.#share = new ConnectionShare(this.account, call);
     this.#roomBytes = this.#share.roomBytes;
     this.#expectedBytes = expectedBytes;
-    this.rows = this.#newRows(call);
+    this.rows = this.#newRows(call, expectedBytes);
     this.#count();
   }
 
@@ -184,7 +184,8 @@ export class RangeReply implements LongReply {
     const position = this.#reread?.position;
     if (position === undefined || this.#aside !== null || this.#store.isClosed) return;
     if (oldestNeededAt(position) < this.#store.compactRevision) return;
-    this.#aside = { pin: this.#store.pin(position), bytes: this.heldBytes };
+    const bytes = Math.max(this.heldBytes, this.#wholeBytes(this.#rowBytes));
+    this.#aside = { pin: this.#store.pin(position), bytes };
     this.#freeRows();
   }
 
@@ -275,7 +276,7 @@ export class RangeReply implements LongReply {
     this.#sendingBytes = 0;
     this.#count();
     new ConnectionShare(this.account, this.#asCaller()).awaitRoom(bytes, () => {
-      this.rows = this.#newRows(this.#asCaller());
+      this.rows = this.#newRows(this.#asCaller(), this.#rowBytes);
       this.#expectedBytes = bytes;
       this.#count();
       resolve();
@@ -297,7 +298,7 @@ export class RangeReply implements LongReply {
   }
 
   async #readRemainingRows(bytes: number): Promise<void> {
-    if (this.#aside !== null) this.rows = this.#newRows(this.#asCaller());
+    if (this.#aside !== null) this.rows = this.#newRows(this.#asCaller(), this.#rowBytes);
     this.#expectedBytes = this.heldBytes + bytes;
     this.#count();
     if (this.#aside !== null) await this.#restore();
@@ -324,14 +325,18 @@ export class RangeReply implements LongReply {
     };
   }
 
-  #newRows(caller: RowFields["caller"]): RowFields {
+  #newRows(caller: RowFields["caller"], rowBytes: number): RowFields {
     const { memory } = this.#context;
-    const isKeptWhole = this.#expectedBytes <= WHOLE_SHARE * memory.responses.bytesMax;
     // The size is an estimate, and the buffers are not full.
-    const ownBytes = KEPT_BYTES_MIN + (isKeptWhole ? 2 * this.#expectedBytes : 0);
+    const ownBytes = KEPT_BYTES_MIN + 2 * this.#wholeBytes(rowBytes);
     const keptBytesMax = Math.max(ownBytes, KEPT_SHARE * this.#share.spareBytes);
     const heldBytesMax = replyBytesMaxOf(memory);
     return new RowFields(() => this.#count(), heldBytesMax, caller, keptBytesMax);
+  }
+
+  /** Returns `rowBytes` if rows of that size are kept whole, and otherwise 0. */
+  #wholeBytes(rowBytes: number): number {
+    return rowBytes <= WHOLE_SHARE * this.account.bytesMax ? rowBytes : 0;
   }
 
   #freeRows(): void {
