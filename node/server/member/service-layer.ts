@@ -102,7 +102,6 @@ export class ServiceLayer {
       memory,
       paths,
       states,
-      watch,
     });
     const facts = { replica, diskIdentity, floor, health, paths, restartGate, states, successor };
     this.states = states;

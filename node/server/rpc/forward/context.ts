@@ -1,4 +1,3 @@
-import type { WatchStore } from "../../../../src/mvcc/watch/watch-store.ts";
 import type { States } from "../../../replica/consensus/states.ts";
 import type { PathChecks } from "../../../replica/peer/path-checks.ts";
 import type { CallContext } from "../context.ts";
@@ -9,5 +8,4 @@ export interface ForwardContext extends CallContext {
   readonly floor: ReadFloor;
   readonly paths: PathChecks;
   readonly states: States;
-  readonly watch: WatchStore;
 }
