@@ -10,7 +10,7 @@
  * the compact revision, which older versions of etcd remove and newer ones keep.
  */
 import { checkedPayload } from "../backend/record.ts";
-import type { Summary } from "../backend/values/summary.ts";
+import { type Summary, summaryOf } from "../backend/values/summary.ts";
 import { Bucket } from "../backend/buckets.ts";
 import { type Key, successor } from "../base/bytes.ts";
 import { crc32c, joinCrc32c } from "../base/checksum.ts";
@@ -34,6 +34,16 @@ export type HashOutcome =
   | { readonly kind: "hash"; readonly hash: HistoryHash; readonly current: Revision }
   | { readonly kind: "compacted"; readonly compactRevision: number }
   | { readonly kind: "future"; readonly revision: Revision };
+
+export interface HashOptions {
+  /** Unless this is 0, the result is the hash that the store would have after a compaction at this revision. */
+  readonly compactedAt?: number;
+  /**
+   * Takes the checksum of each large record from its summary, and reads no value file. The hash is the same, because a record is
+   * returned only if it matches its summary. But damage in a value file goes unnoticed.
+   */
+  readonly usesSummaries?: boolean;
+}
 
 /** Limits of one read from the backend. */
 const ROWS_MAX = 2_048;
@@ -65,14 +75,18 @@ function etcdKeyOf(revisionKey: Uint8Array): Uint8Array {
 
 /**
  * Returns what one record adds to a hash. `record` is either the whole record, or the summary that LevelDB has of a record in a
- * value file.
+ * value file. The checksum continues `crc`.
  */
-export function hashPartOf(revisionKey: Uint8Array, record: Uint8Array | Summary): HashPart {
+export function hashPartOf(
+  revisionKey: Uint8Array,
+  record: Uint8Array | Summary,
+  crc = 0,
+): HashPart {
   const key = etcdKeyOf(revisionKey);
   if (record instanceof Uint8Array)
-    return { crc: crc32c(record, crc32c(key)), bytes: key.length + record.length };
+    return { crc: crc32c(record, crc32c(key, crc)), bytes: key.length + record.length };
   return {
-    crc: joinCrc32c(crc32c(key), record.crc32c, record.size),
+    crc: joinCrc32c(crc32c(key, crc), record.crc32c, record.size),
     bytes: key.length + record.size,
   };
 }
@@ -97,10 +111,11 @@ export class HistoryHasher {
   }
 
   /** `revisionKey` is the stored key, with 16 or 17 bytes. */
-  add(revisionKey: Uint8Array, payload: Uint8Array): void {
+  add(revisionKey: Uint8Array, record: Uint8Array | Summary): void {
     const at = readRevisionKey(revisionKey);
-    if (!this.includes(at, () => this.#filter?.(payload, at.main, at.sub) ?? true)) return;
-    this.#crc = crc32c(payload, crc32c(etcdKeyOf(revisionKey), this.#crc));
+    const head = record instanceof Uint8Array ? record : record.head;
+    if (!this.includes(at, () => this.#filter?.(head, at.main, at.sub) ?? true)) return;
+    this.#crc = hashPartOf(revisionKey, record, this.#crc).crc;
   }
 
   /** Whether the hash includes a record. One at or below the compact revision must also pass the caller's filter. */
@@ -151,15 +166,14 @@ const RECENT_HASHES_MAX = 10;
 
 /**
  * Computes the hash at `revision`, or at the newest revision if that is 0. A negative revision has the hash of no records, as in
- * etcd. If `compactedAt` is not 0, the result is the hash that this store would have after a compaction at that revision. Rejects
- * with "corruption" if a record is damaged.
+ * etcd. Rejects with "corruption" if a record is damaged.
  */
 export async function hashHistory(
   core: Core,
   recentHashes: RecentHashes,
   revision: number,
   signal: AbortSignal,
-  compactedAt = 0,
+  { compactedAt = 0, usesSummaries = false }: HashOptions,
 ): Promise<HashOutcome> {
   const current = core.revision;
   const remembered = revision > 0 && compactedAt === 0 ? recentHashes.find(revision) : undefined;
@@ -178,7 +192,7 @@ export async function hashHistory(
   try {
     const filter = await keptBelow(core, compactRevision, hashedRevision);
     const hasher = new HistoryHasher(compactRevision, hashedRevision, filter);
-    await scan(core, hashedRevision, hasher, signal);
+    await scan(core, hashedRevision, hasher, signal, usesSummaries);
     return { kind: "hash", hash: hasher.finish(), current };
   } finally {
     pin.release();
@@ -191,11 +205,13 @@ async function scan(
   revision: number,
   hasher: HistoryHasher,
   signal: AbortSignal,
+  summaries: boolean,
 ): Promise<void> {
   const { backend, buffer, scheduler } = core;
   await buffer.drain();
   const view = backend.view();
-  const rows = view.iterate(recordKeyOf(0), recordKeyOf(revision + 1), { isLong: true });
+  const options = { summaries, isLong: true };
+  const rows = view.iterate(recordKeyOf(0), recordKeyOf(revision + 1), options);
   try {
     let sliceEndMs = scheduler.now() + SLICE_MS;
     let batch = await rows.next(ROWS_MAX, BYTES_MAX);
@@ -204,7 +220,8 @@ async function scan(
       const nextBatch = rows.next(ROWS_MAX, BYTES_MAX); // Reads ahead while this batch is hashed.
       nextBatch.catch(() => {});
       for (const [recordKey, value] of batch) {
-        hasher.add(recordKey.subarray(1), checkedPayload(recordKey, value));
+        const summary = summaries ? summaryOf(recordKey, value) : null;
+        hasher.add(recordKey.subarray(1), summary ?? checkedPayload(recordKey, value));
       }
       if (scheduler.now() >= sliceEndMs) {
         await scheduler.turn();

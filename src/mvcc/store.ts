@@ -22,7 +22,13 @@ import {
   readProgress,
 } from "./compaction.ts";
 import { Core, type StoreCounts } from "./core.ts";
-import { hashHistory, type HashOutcome, RecentHashes, type HistoryHash } from "./hash.ts";
+import {
+  hashHistory,
+  type HashOptions,
+  type HashOutcome,
+  RecentHashes,
+  type HistoryHash,
+} from "./hash.ts";
 import {
   holdChanges,
   loadPrevious,
@@ -453,10 +459,14 @@ export class Store implements History {
     this.#compactor.compact(main);
   }
 
-  /** HashKV at `revision`; 0 stands for the newest. Unless `compactedAt` is 0, hashes as if the store were compacted there. */
-  async hash(revision: number, signal: AbortSignal, compactedAt = 0): Promise<HashOutcome> {
+  /** HashKV at `revision`; 0 stands for the newest. */
+  async hash(
+    revision: number,
+    signal: AbortSignal,
+    options: HashOptions = {},
+  ): Promise<HashOutcome> {
     try {
-      return await hashHistory(this.#core, this.#recentHashes, revision, signal, compactedAt);
+      return await hashHistory(this.#core, this.#recentHashes, revision, signal, options);
     } catch (error) {
       this.#core.onDamage(error);
       throw error;

@@ -19,7 +19,7 @@ export async function hashOfMember(options: MemberHashOptions): Promise<HistoryH
   const { dataDir, walDir, revision, compactedAt, io } = options;
   return await withStoppedMember(dataDir, walDir, async (opened) => {
     await replayLog(opened.machine, opened.wal, opened.hardState.commit, io.signal);
-    const outcome = await opened.machine.store.hash(revision, io.signal, compactedAt);
+    const outcome = await opened.machine.store.hash(revision, io.signal, { compactedAt });
     if (outcome.kind === "hash") return outcome.hash;
     throw outcome.kind === "future"
       ? usageError(`--rev=${revision} is after the last revision, ${outcome.revision}`)

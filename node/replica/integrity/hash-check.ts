@@ -15,7 +15,7 @@ import {
   type Testimony,
   type Verdict,
 } from "../../../src/base/witnesses.ts";
-import type { HistoryHash } from "../../../src/mvcc/hash.ts";
+import type { HashOptions, HistoryHash } from "../../../src/mvcc/hash.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
 import { linearize } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
@@ -97,7 +97,7 @@ export class HashCheck {
 
   /** Compares this member, at its newest revision, with all peers that answer. Null if there is no difference. */
   async atStart(): Promise<Difference | null> {
-    const own = await this.#localHash();
+    const own = await this.#localHash({ usesSummaries: false });
     return this.#compareForWitnesses(own, await this.#askPeers(own, START_MS_MAX));
   }
 
@@ -108,7 +108,7 @@ export class HashCheck {
       // All members begin at once, so that a compaction rarely comes between them, however long a hash takes.
       const { revision, compactRevision } = this.#replica.machine.store;
       const [own, answers] = await Promise.all([
-        this.#localHash(),
+        this.#localHash({ usesSummaries: true }),
         this.#askPeers({ revision, compactRevision }, HASH_MS_MAX, CATCH_UP_ATTEMPTS),
       ]);
       const ahead = await this.#findAhead(answers);
@@ -204,11 +204,12 @@ export class HashCheck {
     return null;
   }
 
-  async #localHash(): Promise<OwnHash> {
+  async #localHash(options: HashOptions): Promise<OwnHash> {
     const { isWitness, copyId } = this.#replica.origin;
     const outcome = await this.#replica.machine.store.hash(
       NEWEST_REVISION,
       AbortSignal.any([this.#stop.signal, AbortSignal.timeout(HASH_MS_MAX)]),
+      options,
     );
     if (outcome.kind !== "hash")
       throw new QuorateError("internal", "the newest revision cannot be hashed");

@@ -14,6 +14,7 @@ import {
 } from "../../../../src/api/gen/maintenance.ts";
 import { copyBytes } from "../../../../src/base/bytes.ts";
 import type { ServerCall, UnaryCall } from "../../../../src/grpc/service.ts";
+import type { HashOptions } from "../../../../src/mvcc/hash.ts";
 import { CommandField } from "../../../../src/state-machine/command.ts";
 import type { Reply } from "../../../../src/state-machine/reply.ts";
 import { NO_MEMBER, type MemberId } from "../../../../src/raft/types.ts";
@@ -93,7 +94,7 @@ function answerAlarm(replica: Replica, call: UnaryCall, reply: Reply): void {
 export const hashKv: Unary<MaintenanceContext> = (context, call, message, principal) => {
   // Hashing takes a while, so the call fails if users or roles have changed by the time that the hash is ready.
   const answerWithHash = (request: Uint8Array): void =>
-    hashKvChecked(context, call, request, () => authRevisionError(context.replica, principal));
+    hashKvChecked(context, call, request, {}, () => authRevisionError(context.replica, principal));
   if (decodeHashKVRequest(message).revision <= context.replica.machine.store.revision) {
     answerWithHash(message);
     return;
@@ -112,6 +113,7 @@ export function hashKvChecked(
   context: MaintenanceContext,
   call: UnaryCall,
   message: Uint8Array,
+  options: HashOptions,
   checkBeforeReply: () => ApiError | null,
   encode: typeof encodeHashKVResponse = encodeHashKVResponse,
 ): void {
@@ -122,7 +124,7 @@ export function hashKvChecked(
   const began = performance.now();
   // Read now, because a snapshot may replace the store before its hash is ready.
   const { isWitness: witness, copyId } = replica.origin;
-  replica.machine.store.hash(revision, abort.signal).then(
+  replica.machine.store.hash(revision, abort.signal, options).then(
     (outcome) => {
       replica.stats.revisionHashes.observe((performance.now() - began) / 1000);
       if (outcome.kind !== "hash") {

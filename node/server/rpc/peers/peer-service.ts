@@ -116,7 +116,15 @@ export function buildPeerRouter(
         const encode = encoderFor(message, encodeResponse);
         integrity.onHashRequest();
         // A peer has no permission that could change while the hash is computed, so there is nothing to check afterward.
-        if (error === null) hashKvChecked(contexts.maintenance, call, message, () => null, encode);
+        if (error === null)
+          hashKvChecked(
+            contexts.maintenance,
+            call,
+            message,
+            { usesSummaries: true },
+            () => null,
+            encode,
+          );
         else failWith(call, error);
       },
       onCancel: cancelHash,

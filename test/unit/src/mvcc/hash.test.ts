@@ -4,6 +4,8 @@ import { describe, it } from "node:test";
 
 import { crc32c } from "../../../../src/base/checksum.ts";
 import { BackendBuffer } from "../../../../src/backend/buffer.ts";
+import { ValueFile } from "../../../../src/backend/values/file.ts";
+import { openValueFiles } from "../../../support/value-files.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { Core } from "../../../../src/mvcc/core.ts";
 import { TreeIndex } from "../../../../src/mvcc/tree-index.ts";
@@ -82,6 +84,18 @@ describe("Store.hash", () => {
     if (outcome.kind === "scheduled") await outcome.done;
     const again = await f.reopened();
     assert.deepEqual(during, await again.store.hash(3, AbortSignal.timeout(60_000)));
+  });
+
+  it("a hash from summaries needs no value file, and any other hash does", async (t) => {
+    await using files = await openValueFiles(1 << 20);
+    const f = await Fixture.open(files);
+    for (const key of ["a", "b", "a"]) f.put(key, key.repeat(2_000));
+    const signal = AbortSignal.timeout(60_000);
+    const reads = t.mock.method(ValueFile.prototype, "readValues");
+    const fromSummaries = await f.store.hash(0, signal, { usesSummaries: true });
+    assert.equal(reads.mock.callCount(), 0);
+    assert.deepEqual(await f.store.hash(0, signal), fromSummaries);
+    assert.ok(reads.mock.callCount() > 0);
   });
 });
 
