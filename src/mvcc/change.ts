@@ -13,6 +13,12 @@ export interface KeySpan {
   readonly highest: Key;
 }
 
+/** The keys from `key` on, and below `end`, which may be `OPEN_END`. */
+export interface KeyRange {
+  readonly key: Key;
+  readonly end: Key;
+}
+
 /** The record of a put that is still in a value file. Its size is known, so it can later be read straight into an event. */
 export interface UnreadRecord {
   readonly main: number;
@@ -46,6 +52,8 @@ export interface ChangeSlice {
   readonly next: Revision;
   /** Present if the slice ends within the large revision `next`: the sub revision at which the next slice begins. */
   readonly nextSub?: number;
+  /** Whether changes outside the requested ranges may be missing. */
+  readonly isPartial?: boolean;
 }
 
 /** Keeps the changes from the revision `from` on readable, with their previous records. Must be released exactly once. */
@@ -67,13 +75,15 @@ export interface History {
   /**
    * The changes of the main revisions [from, end), at most `revisionsMax` of them, or fewer if they are large. Includes writes
    * that are not committed to the backend yet. `from` must not be below `keptRevision`. The caller checks that before the
-   * call and again after it, since a compaction may happen during the read. `fromSub` is a `nextSub`.
+   * call and again after it, since a compaction may happen during the read. `fromSub` is a `nextSub`. A caller that
+   * needs only the changes of some keys passes their `ranges`, and may get others too, or fewer revisions.
    */
   readChanges(
     from: Revision,
     end: Revision,
     revisionsMax: number,
     fromSub?: number,
+    ranges?: readonly KeyRange[],
   ): Promise<ChangeSlice>;
   /**
    * The encoded KeyValue of the key at the revision before `change.main`, for prev_kv. Undefined if the key did not exist or that

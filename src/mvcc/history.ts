@@ -12,17 +12,20 @@ import { Bucket } from "../backend/buckets.ts";
 import { checkedPayload, toRecordKey } from "../backend/record.ts";
 import { LARGE_VALUE_BYTES, summaryOf } from "../backend/values/summary.ts";
 import { assertDefined } from "../base/assert.ts";
+import { EMPTY } from "../base/bytes.ts";
 import {
   type Change,
   type ChangeSlice,
   type EventRecord,
   type Hold,
+  type KeyRange,
   REVISION_BYTES_MAX,
   REVISION_CHANGES_MAX,
 } from "./change.ts";
 import { GapDetector } from "./gap-detector.ts";
 import type { Core } from "./core.ts";
 import { recordKeyOf } from "./hash.ts";
+import { type IndexedChange, indexedChanges } from "./indexed-changes.ts";
 import { SUB_MAX } from "./key-index.ts";
 import { readDeletedKeys } from "./large-delete.ts";
 import { StoredChange } from "./pending.ts";
@@ -57,6 +60,7 @@ export async function readChanges(
   end: Revision,
   revisionsMax: number,
   fromSub: number,
+  ranges?: readonly KeyRange[],
 ): Promise<ChangeSlice> {
   const { largeDelete } = core;
   const part =
@@ -72,7 +76,16 @@ export async function readChanges(
   // no revision is split between the two.
   const pending = core.pending.slice(from, fromSub, end);
   const storedEnd = Math.min(end, core.pending.firstMain);
-  if (from < storedEnd) {
+  // The index cannot bound the size of records that are not converted yet, nor keep those at the compact revision from removal.
+  const mayUseIndex = fromSub === 0 && from > core.keptRevision && core.backend.values.isConverted;
+  const indexed =
+    ranges !== undefined && from < storedEnd && mayUseIndex
+      ? indexedChanges(core.index, ranges, from, storedEnd, revisionsMax)
+      : null;
+  if (indexed !== null) {
+    await addIndexedChanges(core, slice, indexed.changes, from);
+    if (indexed.end < storedEnd) slice.rest ??= { next: indexed.end as Revision };
+  } else if (from < storedEnd) {
     // `gaps` is told which revisions were read. It throws if a record is missing, which means that the store is damaged.
     const gaps = new GapDetector(from, fromSub, core.keptRevision);
     const view = core.backend.view();
@@ -92,7 +105,35 @@ export async function readChanges(
     await gaps.check(core);
   }
   for (const change of pending) if (!slice.add(change, change.record.length)) break;
-  return { changes: slice.changes, ...(slice.rest ?? { next: end }) };
+  return { changes: slice.changes, isPartial: indexed !== null, ...(slice.rest ?? { next: end }) };
+}
+
+/** Adds changes that are not pending to the slice, and reads those of their records that are in LevelDB. */
+async function addIndexedChanges(
+  core: Core,
+  slice: Slice,
+  changes: Iterable<IndexedChange>,
+  from: number,
+): Promise<void> {
+  const unread: (IndexedChange & { record: EventRecord })[] = [];
+  for (const { key, main, sub, tombstone } of changes) {
+    // The size is -1 unless the record is in a value file. Any other value is small, so only the key counts.
+    const length = tombstone ? -1 : core.backend.values.sizeOf(main, sub);
+    const put = { key, main, sub, tombstone, record: length < 0 ? EMPTY : { main, sub, length } };
+    if (!slice.add(tombstone ? new StoredChange(put, null, null, 0) : put, key.length)) break;
+    if (!tombstone && length < 0) unread.push(put);
+  }
+  if (unread.length === 0) return;
+  const pin = core.pins.pin(from - 1);
+  try {
+    const records = await core.storedRecords.load(
+      unread.map(({ main }) => main),
+      unread.map(({ sub }) => sub),
+    );
+    for (const [at, put] of unread.entries()) put.record = records[at] as Uint8Array;
+  } finally {
+    pin.release();
+  }
 }
 
 /** Adds the stored records to the slice. Returns false if the slice was full before the last one. */

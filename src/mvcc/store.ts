@@ -13,7 +13,7 @@ import type { BackendBuffer } from "../backend/buffer.ts";
 import { assert } from "../base/assert.ts";
 import { EMPTY, type Key, successor, toKey } from "../base/bytes.ts";
 import { type CheckpointHeader, type CheckpointSink, writeCheckpoint } from "./checkpoint.ts";
-import type { Change, ChangeSlice, EventRecord, History, Hold } from "./change.ts";
+import type { Change, ChangeSlice, EventRecord, History, Hold, KeyRange } from "./change.ts";
 import {
   type CompactionObserver,
   type CompactionProgress,
@@ -408,8 +408,9 @@ export class Store implements History {
     end: Revision,
     revisionsMax: number,
     fromSub: number = 0,
+    ranges?: readonly KeyRange[],
   ): Promise<ChangeSlice> {
-    return readChanges(this.#core, from, end, revisionsMax, fromSub);
+    return readChanges(this.#core, from, end, revisionsMax, fromSub, ranges);
   }
 
   previousRecord(change: Change<EventRecord>): EventRecord | undefined | null {

@@ -5,7 +5,7 @@
  * A watcher's `minRevision` is the next revision that it needs. Once that is beyond the newest revision, the watcher is synced.
  * It also leaves the queue while it is parked or at a large revision, so that the others do not wait for it.
  */
-import type { History } from "../change.ts";
+import type { History, KeyRange } from "../change.ts";
 import type { Revision } from "../revision.ts";
 import { DeliveryBudget } from "./delivery-budget.ts";
 import { EventMemory } from "./event-memory.ts";
@@ -135,8 +135,11 @@ export class CatchUp {
     const mustGiveUp = (): boolean =>
       discardCount !== this.#discardCount || isReachedByCompaction(history, from, keptRevision);
     try {
+      const ranges = chosen.map(({ range }) => range);
       const slice =
-        this.#slice?.covers(from) === true ? this.#slice : await this.#readSlice(history, from);
+        this.#slice?.covers(from, ranges) === true
+          ? this.#slice
+          : await this.#readSlice(history, from, ranges);
       if (mustGiveUp()) return;
       this.#slice = slice;
       const group = new WatcherGroup();
@@ -186,11 +189,17 @@ export class CatchUp {
       if (watcher.minRevision === revision) this.#large.add(watcher);
   }
 
-  async #readSlice(history: History, from: number): Promise<Slice> {
+  async #readSlice(history: History, from: number, ranges: readonly KeyRange[]): Promise<Slice> {
     const { keptRevision } = history;
     const end = this.#options.revision() + 1;
-    const read = await history.readChanges(from as Revision, end as Revision, REVISIONS_PER_SLICE);
-    return new Slice(history, from, read, keptRevision);
+    const read = await history.readChanges(
+      from as Revision,
+      end as Revision,
+      REVISIONS_PER_SLICE,
+      0,
+      ranges,
+    );
+    return new Slice(history, from, ranges, read, keptRevision);
   }
 
   /** Delivers a watcher's part of a round that ends before the revision `next`. */

@@ -4,11 +4,13 @@
  *
  * All changes of one transaction have the same `main`, and go into the same response.
  */
+import type { Key } from "../../base/bytes.ts";
 import {
   type Change,
   type ChangeSlice,
   type EventRecord,
   type History,
+  type KeyRange,
   REVISION_BYTES_MAX,
   REVISION_CHANGES_MAX,
 } from "../change.ts";
@@ -39,9 +41,18 @@ export class Slice {
   readonly #from: number;
   readonly #events: readonly WatchEvent[];
   readonly #keptRevision: number;
+  /** The ranges whose changes the slice has, by their first key. Null if it has all changes. */
+  readonly #ranges: ReadonlyMap<Key, readonly KeyRange[]> | null;
 
-  /** `loaded` has the changes from the revision `from` on. `keptRevision` must have been read before they were loaded. */
-  constructor(history: History, from: number, loaded: ChangeSlice, keptRevision: number) {
+  /** `loaded` has the changes in `ranges` from the revision `from` on. `keptRevision` must have been read before they were. */
+  constructor(
+    history: History,
+    from: number,
+    ranges: readonly KeyRange[],
+    loaded: ChangeSlice,
+    keptRevision: number,
+  ) {
+    this.#ranges = loaded.isPartial === true ? Map.groupBy(ranges, ({ key }) => key) : null;
     this.next = loaded.next;
     this.#history = history;
     this.#from = from;
@@ -52,9 +63,11 @@ export class Slice {
   }
 
   /** Whether a round that begins at `from` can use this slice. It cannot after a compaction, which may have removed records. */
-  covers(from: number): boolean {
+  covers(from: number, ranges: readonly KeyRange[]): boolean {
     const hasSameCompaction = this.#keptRevision === this.#history.keptRevision;
-    return hasSameCompaction && from >= this.#from && from < this.next;
+    const has = ({ key, end }: KeyRange): boolean =>
+      this.#ranges === null || this.#ranges.get(key)?.some((own) => own.end === end) === true;
+    return hasSameCompaction && from >= this.#from && from < this.next && ranges.every(has);
   }
 
   /** Whether the slice takes too much memory to be kept for the next round. */

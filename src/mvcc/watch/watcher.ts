@@ -1,7 +1,8 @@
 /** Declares watchers, the streams to which they belong, and their responses. */
-import type { Key } from "../../base/bytes.ts";
-import type { Change, EventRecord, KeySpan } from "../change.ts";
+import { type Key, successor } from "../../base/bytes.ts";
+import type { Change, EventRecord, KeyRange, KeySpan } from "../change.ts";
 import type { Pace, Producer, Room } from "../../base/producer.ts";
+import { OPEN_END } from "../tree-node.ts";
 import type { PackedEvents } from "./packed-events.ts";
 import type { WatcherState } from "./watcher-state.ts";
 
@@ -144,6 +145,10 @@ export class Watcher {
     this.noPut = request.noPut;
     this.noDelete = request.noDelete;
     this.fragment = request.fragment;
+  }
+
+  get range(): KeyRange {
+    return { key: this.key, end: this.isSingleKey ? successor(this.key) : (this.end ?? OPEN_END) };
   }
 
   /** Whether the watcher still needs an event for a change of one of its keys. */

@@ -8,7 +8,7 @@ import * as fc from "fast-check";
 
 import type { Backend } from "../../../../src/backend/backend.ts";
 import { ValueBackend } from "../../../../src/backend/value-backend.ts";
-import type { Change, EventRecord } from "../../../../src/mvcc/change.ts";
+import type { Change, EventRecord, KeyRange } from "../../../../src/mvcc/change.ts";
 import { plainQuery, type RangeQuery } from "../../../../src/mvcc/range.ts";
 import { withoutValue } from "../../../../src/mvcc/record.ts";
 import type { Revision } from "../../../../src/mvcc/revision.ts";
@@ -36,7 +36,12 @@ type Step =
   | { readonly kind: "range"; readonly query: RangeQuery; readonly back: number | null }
   | { readonly kind: "compact"; readonly back: number; readonly wait: boolean }
   | { readonly kind: "hash"; readonly back: number }
-  | { readonly kind: "changes"; readonly back: number; readonly revisionsMax: number }
+  | {
+      readonly kind: "changes";
+      readonly back: number;
+      readonly revisionsMax: number;
+      readonly ranges: readonly KeyRange[];
+    }
   | { readonly kind: "land" }
   | { readonly kind: "tidy"; readonly keepsWhole: boolean }
   | { readonly kind: "reopen" };
@@ -91,6 +96,10 @@ const query: fc.Arbitrary<RangeQuery> = fc.record({
   maxCreate: bound,
   revision: fc.constant(0),
 }) as fc.Arbitrary<RangeQuery>;
+const range = fc
+  .record({ key, end })
+  .map((of) => ({ key: k(of.key), end: k(of.end ?? `${of.key}\0`) }))
+  .filter((of) => of.end === "" || of.end > of.key);
 const back = fc.integer({ min: -1, max: 12 });
 const step: fc.Arbitrary<Step> = fc.oneof(
   {
@@ -119,6 +128,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
       kind: fc.constant("changes" as const),
       back,
       revisionsMax: fc.integer({ min: 1, max: 4 }),
+      ranges: fc.array(range, { minLength: 1, maxLength: 3 }),
     }),
   },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("land" as const) }) },
@@ -198,6 +208,7 @@ class Pair {
       case "hash":
         return await this.#hash(this.#model.revision - of.back);
       case "changes":
+        await this.#changesIn(of.ranges, this.#model.revision - of.back, of.revisionsMax);
         return await this.#changes(this.#model.revision - of.back, of.revisionsMax);
       case "land":
         return await this.#fixture.buffer.drain();
@@ -306,6 +317,11 @@ class Pair {
     const { compactRevision } = model;
     const expected = { hash: model.hash(revision), revision, compactRevision };
     assert.deepEqual(outcome, { kind: "hash", hash: expected, current: model.revision });
+    const fromSummaries = await store.hash(at, AbortSignal.timeout(60_000), {
+      usesSummaries: true,
+    });
+    if (!store.compactHashes.some((kept) => kept.revision === at))
+      assert.deepEqual(fromSummaries, outcome);
   }
 
   async #changes(asked: number, revisionsMax: number): Promise<void> {
@@ -319,6 +335,29 @@ class Pair {
     const mains = new Set(expected.map((entry) => entry.main));
     assert.ok(mains.size <= revisionsMax);
     if (next < until) assert.equal(mains.size, revisionsMax);
+    for (const change of changes) await this.#previous(change);
+  }
+
+  async #changesIn(
+    ranges: readonly KeyRange[],
+    asked: number,
+    revisionsMax: number,
+  ): Promise<void> {
+    const model = this.#model;
+    const from = Math.max(1, asked, model.compactRevision) as Revision;
+    const until = (model.revision + 1) as Revision;
+    const { store } = this.#fixture;
+    const { changes, next } = await store.readChanges(from, until, revisionsMax, 0, ranges);
+    const isWanted = (of: { key: string }) =>
+      ranges.some((each) => within(of.key, each.key, each.end));
+    const expected = model.history.filter((entry) => entry.main >= from && entry.main < next);
+    const read = changes.map((change) => ({ ...change, record: this.#read(change.record) }));
+    assert.deepEqual(
+      read.filter(isWanted).map(showChange),
+      expected.filter(isWanted).map(showEvent),
+    );
+    const mains = new Set(changes.map(({ main }) => main));
+    assert.ok(mains.size <= revisionsMax && (next > from || next === until));
     for (const change of changes) await this.#previous(change);
   }
 

@@ -14,6 +14,7 @@ import type {
   EventRecord,
   History,
   Hold,
+  KeyRange,
 } from "../../../../../src/mvcc/change.ts";
 import type { Revision } from "../../../../../src/mvcc/revision.ts";
 import type { Store } from "../../../../../src/mvcc/store.ts";
@@ -125,9 +126,15 @@ class SlowHistory implements History {
     return this.#store.hold(from);
   }
 
-  async readChanges(from: Revision, end: Revision, _max: number, sub = 0): Promise<ChangeSlice> {
+  async readChanges(
+    from: Revision,
+    end: Revision,
+    _max: number,
+    sub = 0,
+    ranges?: readonly KeyRange[],
+  ): Promise<ChangeSlice> {
     await testScheduler.turn();
-    const slice = await this.#store.readChanges(from, end, 2, sub);
+    const slice = await this.#store.readChanges(from, end, 2, sub, ranges);
     await testScheduler.turn();
     const [first, second] = slice.changes;
     const isLarge = from % 4 === 0 && sub === 0 && second?.main === from;
