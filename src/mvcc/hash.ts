@@ -48,6 +48,9 @@ export interface HashOptions {
 /** Limits of one read from the backend. */
 const ROWS_MAX = 2_048;
 const BYTES_MAX = 256 * 1024;
+/** Small records are copied together, because a call of the checksum costs more than their bytes. */
+const JOINED_BYTES = 32 * 1024;
+const JOINED_RECORD_BYTES_MAX = 2 * 1024;
 /** Number of keys of the index that are visited before other work gets a turn. */
 const KEYS_PER_SLICE = 8_192;
 
@@ -75,18 +78,14 @@ function etcdKeyOf(revisionKey: Uint8Array): Uint8Array {
 
 /**
  * Returns what one record adds to a hash. `record` is either the whole record, or the summary that LevelDB has of a record in a
- * value file. The checksum continues `crc`.
+ * value file.
  */
-export function hashPartOf(
-  revisionKey: Uint8Array,
-  record: Uint8Array | Summary,
-  crc = 0,
-): HashPart {
+export function hashPartOf(revisionKey: Uint8Array, record: Uint8Array | Summary): HashPart {
   const key = etcdKeyOf(revisionKey);
   if (record instanceof Uint8Array)
-    return { crc: crc32c(record, crc32c(key, crc)), bytes: key.length + record.length };
+    return { crc: crc32c(record, crc32c(key)), bytes: key.length + record.length };
   return {
-    crc: joinCrc32c(crc32c(key, crc), record.crc32c, record.size),
+    crc: joinCrc32c(crc32c(key), record.crc32c, record.size),
     bytes: key.length + record.size,
   };
 }
@@ -103,6 +102,9 @@ export class HistoryHasher {
   /** Tells `add` which records at or below the compact revision to include. Null means all of them. */
   readonly #filter: CompactedRecordFilter | null;
   #crc = crc32c(Buffer.from("key", "latin1"));
+  /** The records that follow those in `#crc`. */
+  #joined: Buffer | null = null;
+  #joinedBytes = 0;
 
   constructor(compactRevision: number, revision: number, filter: CompactedRecordFilter | null) {
     this.#compactRevision = compactRevision;
@@ -115,7 +117,16 @@ export class HistoryHasher {
     const at = readRevisionKey(revisionKey);
     const head = record instanceof Uint8Array ? record : record.head;
     if (!this.includes(at, () => this.#filter?.(head, at.main, at.sub) ?? true)) return;
-    this.#crc = hashPartOf(revisionKey, record, this.#crc).crc;
+    if (record !== head || head.length > JOINED_RECORD_BYTES_MAX) {
+      this.addPart(hashPartOf(revisionKey, record));
+      return;
+    }
+    const key = etcdKeyOf(revisionKey);
+    const joined = (this.#joined ??= Buffer.allocUnsafe(JOINED_BYTES));
+    if (this.#joinedBytes + key.length + head.length > JOINED_BYTES) this.#hashJoined();
+    joined.set(key, this.#joinedBytes);
+    joined.set(head, this.#joinedBytes + key.length);
+    this.#joinedBytes += key.length + head.length;
   }
 
   /** Whether the hash includes a record. One at or below the compact revision must also pass the caller's filter. */
@@ -129,10 +140,18 @@ export class HistoryHasher {
   }
 
   addPart({ crc, bytes }: HashPart): void {
+    this.#hashJoined();
     this.#crc = joinCrc32c(this.#crc, crc, bytes);
   }
 
+  #hashJoined(): void {
+    if (this.#joined === null || this.#joinedBytes === 0) return;
+    this.#crc = crc32c(this.#joined.subarray(0, this.#joinedBytes), this.#crc);
+    this.#joinedBytes = 0;
+  }
+
   finish(): HistoryHash {
+    this.#hashJoined();
     return {
       hash: this.#crc,
       revision: this.#revision,

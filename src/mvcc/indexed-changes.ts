@@ -28,8 +28,8 @@ export interface IndexedChanges {
 }
 
 /**
- * Returns the changes in `ranges` from the revision `from` on, or null if it is cheaper to read all records of the revisions. They
- * end at `endMax`, or earlier if there are many more than `wantedCount`.
+ * Returns the changes in `ranges` from the revision `from` on, or null if it is cheaper to read all records of the revisions.
+ * They end at `endMax`, or earlier if there are many more than `wantedCount`.
  */
 export function indexedChanges(
   index: TreeIndex,
@@ -54,7 +54,9 @@ export function indexedChanges(
     keys += last - first;
     // If the changes are spread evenly, this end leaves out most of those that would be ordered in vain.
     end = from + Math.ceil((endMax - from) * Math.min(1, (2 * wantedCount) / changedKeys));
-    return keys <= Math.min(KEYS_MAX, KEYS_PER_REVISION * (end - from)) && histories <= GENERATIONS_MAX;
+    return (
+      keys <= Math.min(KEYS_MAX, KEYS_PER_REVISION * (end - from)) && histories <= GENERATIONS_MAX
+    );
   });
   if (!areFew) return null;
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
+import * as fc from "fast-check";
 
 import { crc32c } from "../../../../src/base/checksum.ts";
 import { BackendBuffer } from "../../../../src/backend/buffer.ts";
@@ -9,7 +10,8 @@ import { openValueFiles } from "../../../support/value-files.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { Core } from "../../../../src/mvcc/core.ts";
 import { TreeIndex } from "../../../../src/mvcc/tree-index.ts";
-import { anySlot } from "../../../../src/mvcc/hash.ts";
+import { anySlot, HistoryHasher } from "../../../../src/mvcc/hash.ts";
+import { type Revision, toRevisionKey } from "../../../../src/mvcc/revision.ts";
 import { bytes, Fixture, k, testScheduler } from "../../../support/fixtures/mvcc.ts";
 
 type Step =
@@ -58,6 +60,26 @@ async function run(steps: readonly Step[]): Promise<number> {
 }
 
 describe("HistoryHasher", () => {
+  it("has the checksum of all bytes in order, for records of any size", () => {
+    const sizes = fc.array(fc.oneof(fc.nat(2_100), fc.nat(40_000)), { maxLength: 20 });
+    fc.assert(
+      fc.property(sizes, fc.nat(400), (first, smallCount) => {
+        const hasher = new HistoryHasher(-1, Infinity, null);
+        let expected = crc32c(bytes("key"));
+        for (const [main, size] of [...first, ...Array(smallCount).fill(200), ...first].entries()) {
+          const key = toRevisionKey((main + 1) as Revision, 0, false);
+          const record = Buffer.alloc(size, `${main}`);
+          hasher.add(key, record);
+          expected = crc32c(
+            Buffer.concat([key.subarray(0, 8), bytes("_"), key.subarray(8), record]),
+            expected,
+          );
+        }
+        assert.equal(hasher.finish().hash, expected);
+      }),
+    );
+  });
+
   for (const { name, steps } of histories) {
     it(`equals the hash of etcd (mvcc-10): ${name}`, async () => {
       assert.ok((await run(steps)) > 0);

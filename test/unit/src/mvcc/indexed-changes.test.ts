@@ -49,7 +49,10 @@ it("a revision is large only by the changes of the requested keys", async (t) =>
   const main = putMany(f, "a", 5_000);
   for (let at = 0; at < 1_000; at++) f.put("b", "v");
   const all = await read(f, main, "a", "b");
-  assert.deepEqual([all.isPartial, all.changes.length, all.next, all.nextSub], [true, 4_096, main, 4_096]);
+  assert.deepEqual(
+    [all.isPartial, all.changes.length, all.next, all.nextSub],
+    [true, 4_096, main, 4_096],
+  );
   const few = await read(f, main, "a10", "a11");
   assert.deepEqual([few.changes.length, few.next, few.nextSub], [111, main + 1_001, undefined]);
 });
