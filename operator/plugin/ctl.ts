@@ -13,13 +13,14 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { exactCommand, exactEnvironment } from "../../src/process/exact-words.ts";
+import { PLUGIN_CALL_VARIABLE } from "../../src/process/plugin-call.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { textOf } from "../cluster/model/pem.ts";
 import type { Secret } from "../cluster/model/kube-types.ts";
 import { clusterNames } from "../cluster/model/names.ts";
 import { givenPassword, passwordsIn } from "../cluster/model/passwords.ts";
 import { SECRET } from "../kube/resources.ts";
-import { command } from "./command.ts";
+import { command, type Globals } from "./command.ts";
 import { MemberProxy } from "./member-proxy.ts";
 import { type Session, clusterOf, refOf, usageError } from "./session.ts";
 
@@ -59,8 +60,22 @@ export const CTL_COMMAND = command({
   words: "ctl",
   usage: "CLUSTER -- COMMAND [ARGUMENTS]",
   help: "runs a command of quorate ctl, such as get or watch, on the cluster's data",
-  run: (session, _flags, [name, ...passed]) => runCtl(session, name, passed),
+  run: (session, flags, [name, ...passed]) =>
+    runCtl(session, name, passed, { env: pluginCallOf(session, flags, name) }),
 });
+
+/** `apply` and the console show a command that undoes a change. This variable tells them how to run it through the plugin. */
+export function pluginCallOf(
+  { namespace }: Session,
+  { kubeconfig, context }: Globals,
+  cluster: string,
+): Environment {
+  const flags = Object.entries({ kubeconfig, context, namespace }).flatMap(([flag, value]) =>
+    value === null ? [] : [`--${flag}=${value}`],
+  );
+  const words = ["kubectl", "quorate", "ctl", cluster, ...flags, "--"];
+  return { [PLUGIN_CALL_VARIABLE]: JSON.stringify(words) };
+}
 
 /** Runs a command of `quorate` that needs no cluster, and returns its output. */
 export async function programOutput(args: readonly string[]): Promise<string> {

@@ -54,7 +54,9 @@ async function main(): Promise<void> {
   } catch (thrown) {
     const { code, message } = QuorateError.from(thrown);
     process.stderr.write(`kubectl-quorate: ${message}\n`);
-    process.exitCode = code === "configuration" ? EXIT_USAGE : EXIT_FAILURE;
+    // For `diff`, the exit code 1 means that it has found differences.
+    const isDiff = argv.includes("diff");
+    process.exitCode = code === "configuration" || isDiff ? EXIT_USAGE : EXIT_FAILURE;
   } finally {
     await connection?.close();
   }

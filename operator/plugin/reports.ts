@@ -2,9 +2,8 @@
  * Declares the commands of the kubectl plugin that look inside a cluster, such as `kubectl quorate doctor`. Each runs the
  * `quorate ctl` command of the same name, and passes its flags on.
  */
-import { PLUGIN_CALL_VARIABLE } from "../../src/process/plugin-call.ts";
 import { type PluginCommand, command } from "./command.ts";
-import { type CtlOptions, runCtl } from "./ctl.ts";
+import { type CtlOptions, pluginCallOf, runCtl } from "./ctl.ts";
 import { archiveAccess } from "./local-archive.ts";
 
 /** Declares a command whose arguments are passed on to `quorate ctl`. */
@@ -20,16 +19,10 @@ function ctlCommand(
     usage: `CLUSTER ${operands}`.trim() as "CLUSTER",
     help,
     wrapsCtlCommand: true,
-    run(session, { kubeconfig, context }, [cluster, ...ctlArgs]) {
-      const flags = Object.entries({ kubeconfig, context, namespace: session.namespace }).flatMap(
-        ([flag, value]) => (value === null ? [] : [`--${flag}=${value}`]),
-      );
-      // The console shows the `ctl` command that would undo a change. The variable tells it how to run that through the plugin.
-      const pluginCall = ["kubectl", "quorate", "ctl", cluster, ...flags, "--"];
-      const env = { [PLUGIN_CALL_VARIABLE]: JSON.stringify(pluginCall) };
+    run(session, flags, [cluster, ...ctlArgs]) {
       return runCtl(session, cluster, [commandName, ...ctlArgs], {
         needsNoQuorum: true,
-        env,
+        env: pluginCallOf(session, flags, cluster),
         ...options,
       });
     },
@@ -44,6 +37,18 @@ export const REPORT_COMMANDS: readonly PluginCommand[] = [
     prepare: archiveAccess,
   }),
   ctlCommand("undo", "KEY", "brings back deleted keys, or the values of a past revision or time"),
+  ctlCommand(
+    "export",
+    "PREFIX [TARGET]",
+    "writes the keys under a prefix to a document or a folder",
+  ),
+  ctlCommand("diff", "PREFIX [SOURCE]", "compares a prefix with files, the past, or a snapshot"),
+  ctlCommand("apply", "PREFIX SOURCE", "writes the keys of a document or a folder that differ"),
+  ctlCommand(
+    "load",
+    "FILE",
+    "creates the missing keys from the extract of a snapshot or an archive",
+  ),
   ctlCommand("locks", "[PREFIX]", "shows which client holds each lock, and which are waiting"),
   ctlCommand("lease", "COMMAND", "lists leases, and explains why they ended"),
   ctlCommand("watchers", "", "shows which clients watch which keys, and how far behind they are"),

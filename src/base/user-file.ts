@@ -19,6 +19,9 @@ const pipeContents = new Map<number | string, Buffer>();
 /** Reads of named pipes that are in progress. Callers share one read, since two readers would each get only a part. */
 const pendingPipeReads = new Map<string, Promise<Buffer>>();
 
+/** Shared by all synchronous reads, since a folder of configuration can have very many small files. */
+let readBuffer: Buffer | undefined;
+
 /** Certificates, keys and revocation lists: see `decodePemFile`. */
 export function readUserPem(path: string, where: string = path): Buffer {
   return decodePemFile(readUserBytes(path, where));
@@ -138,7 +141,7 @@ function readPath(path: string, where: string): Buffer {
 }
 
 function readToEnd(descriptor: number, where: string): Buffer {
-  const buffer = Buffer.alloc(READ_BYTES);
+  const buffer = (readBuffer ??= Buffer.alloc(READ_BYTES));
   const parts: Buffer[] = [];
   for (let total = 0; total <= FILE_BYTES_MAX;) {
     const count = readSome(descriptor, buffer);

@@ -40,6 +40,28 @@ export interface KeyVersion {
   readonly diff: ValueDiff | null;
 }
 
+/** When a revision was written, and by whom. */
+export type RevisionOrigin = Pick<
+  KeyVersion,
+  "revision" | "unixMs" | "earliestUnixMs" | "isTimeVague" | "user" | "cause" | "by"
+>;
+
+/** The result of `readPrefixHistory`. */
+export interface PrefixHistoryReport extends Report {
+  readonly prefix: ShownKey;
+  /** The newest first. */
+  readonly revisions: readonly PrefixRevision[];
+  readonly nextBeforeRevision: number | null;
+}
+
+export interface PrefixRevision extends RevisionOrigin {
+  /** The number of keys under the prefix that the revision has changed. `changes` has the first of them. */
+  readonly count: number;
+  readonly changes: readonly (Pick<KeyVersion, "kind" | "lease" | "value" | "diff"> & {
+    readonly key: ShownKey;
+  })[];
+}
+
 export interface ValueDiff {
   /** A unified diff without file names: each line begins with "@@", "+", "-" or a space. Empty if the texts are equal. */
   readonly lines: readonly string[];

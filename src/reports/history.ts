@@ -9,7 +9,7 @@ import { type ChangeAuthor, ChangeCause } from "../api/gen/history.ts";
 import type { Client } from "../client/client.ts";
 import { isOfOtherCluster, type KeyArchive, withArchived } from "./archived-changes.ts";
 import { completeFromPeers } from "./history-peers.ts";
-import type { HistoryReport, KeyVersion } from "./history-report.ts";
+import type { HistoryReport, KeyVersion, RevisionOrigin } from "./history-report.ts";
 import {
   type Change,
   type ChangeQuery,
@@ -31,6 +31,8 @@ export interface HistoryOptions extends ValueOptions {
   readonly limit?: number | undefined;
   /** Only versions below this revision. Absent, null or 0: from the newest on. */
   readonly beforeRevision?: number | null | undefined;
+  /** Leaves out the versions that are known to be older. */
+  readonly sinceUnixMs?: number | null | undefined;
   /** Lists fewer versions than `limit` once their values exceed this size. Not for use with an archive. */
   readonly bytesMax?: number | undefined;
   /** Leaves `value` and `diff` null, which saves decoding them. */
@@ -61,14 +63,16 @@ export async function readHistory(client: Client, options: HistoryOptions): Prom
 
   const storedAndArchived = archive && (await withArchivedIfReadable(stored, archive, query));
   const { changes, completeFrom } = storedAndArchived ?? stored;
-  const versions = (await describeChanges(changes, options)).slice(0, pageSize);
-  const hasMore = changes.length > pageSize;
+  const all = await describeChanges(changes, options);
+  const recent = all.filter((version) => !isBefore(version, options.sinceUnixMs ?? null));
+  const versions = recent.slice(0, pageSize);
+  const hasMore = recent.length > pageSize;
 
   const archiveGaps = storedAndArchived?.gaps ?? [];
   const gaps = [...stored.gaps, ...archiveGaps, ...authorGaps(stored, versions)];
   // No change is missing from the revision `completeFrom` on. The last page says that earlier ones were compacted, unless a gap
   // about the archive already explains their absence.
-  const endsAtCompaction = !hasMore && completeFrom > FIRST_WRITE;
+  const endsAtCompaction = !hasMore && recent.length === all.length && completeFrom > FIRST_WRITE;
   if (endsAtCompaction && archiveGaps.length === 0) {
     const where = archive
       ? "The archive does not have them"
@@ -81,6 +85,10 @@ export async function readHistory(client: Client, options: HistoryOptions): Prom
     nextBeforeRevision: hasMore ? (versions.at(-1)?.revision ?? null) : null,
     gaps: [...new Set([...gaps, ...versions.flatMap(({ value }) => value?.gaps ?? [])])],
   };
+}
+
+export function isBefore({ unixMs }: RevisionOrigin, sinceUnixMs: number | null): boolean {
+  return unixMs !== null && sinceUnixMs !== null && unixMs < sinceUnixMs;
 }
 
 /** Returns a gap if some of the versions have no known author. */
@@ -127,25 +135,32 @@ export async function describeChanges(
       kv.version === 0 || options.omitsValues ? null : await showValue(kv.key, kv.value, options),
     );
   return changes.map((change, at) => {
-    const { kv, unixMs, earliestUnixMs, author, source } = change;
+    const { kv, source } = change;
     const older = changes[at + 1]?.kv;
     const hasPreviousVersion =
       older?.createRevision === kv.createRevision && older.version === kv.version - 1;
     const value = values[at] ?? null;
     return {
-      revision: kv.modRevision,
+      ...describeOrigin(change),
       kind: kindOfVersion(kv.version),
       version: kv.version,
       lease: kv.lease === 0n ? null : kv.lease.toString(16),
-      unixMs: unixMs || null,
-      earliestUnixMs: earliestUnixMs || null,
-      isTimeVague: unixMs > 0 && !isTimed(change),
-      ...describeAuthor(author),
       source,
       value,
       diff: hasPreviousVersion ? diffValues(values[at + 1] ?? null, value) : null,
     };
   });
+}
+
+export function describeOrigin(change: Change): RevisionOrigin {
+  const { kv, unixMs, earliestUnixMs, author } = change;
+  return {
+    revision: kv.modRevision,
+    unixMs: unixMs || null,
+    earliestUnixMs: earliestUnixMs || null,
+    isTimeVague: unixMs > 0 && !isTimed(change),
+    ...describeAuthor(author),
+  };
 }
 
 function kindOfVersion(version: number): KeyVersion["kind"] {

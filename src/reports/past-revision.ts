@@ -13,7 +13,7 @@ import { timeText } from "../base/time-text.ts";
 import { type KeyRange, toWireRange } from "../client/bytes.ts";
 import type { Client } from "../client/client.ts";
 import { CompactedError, nullIfUnimplemented, toClientError } from "../client/error.ts";
-import type { WatchOptions } from "../client/watch.ts";
+import type { WatchEvent, WatchOptions } from "../client/watch.ts";
 import { bareChange, type Change, isTimed } from "./key-changes.ts";
 import { SKEW_MS_MAX, wrongClockText } from "./version-at.ts";
 
@@ -52,9 +52,9 @@ export interface Deletions {
  * The first search covers this many revisions. It goes further back only if it has found nothing, because a watch makes etcd read
  * the changes of all keys.
  */
-const SEARCH_REVISIONS = 10_000;
+export const SEARCH_REVISIONS = 10_000;
 /** Each further search goes back this many times as far. */
-const SEARCH_GROWTH = 10;
+export const SEARCH_GROWTH = 10;
 const RECENT_MAX = 10;
 /** A server ignores a request for progress until the watch has caught up, so it is repeated. */
 const PROGRESS_EVERY_MS = 100;
@@ -97,7 +97,8 @@ export async function findDeletions(scope: Scope): Promise<Deletions | null> {
 
 async function deletionsFrom(scope: Scope, from: number): Promise<Deletions | null> {
   let found: Deletions | null = null;
-  for await (const row of rowsFrom(scope, from, "deletes")) found = withDeletedKey(found, row);
+  for await (const { row } of eventsFrom(scope, from, { only: "deletes" }))
+    found = withDeletedKey(found, row);
   return found;
 }
 
@@ -142,9 +143,14 @@ export async function readableRevision(scope: Scope, revision: number): Promise<
 
 /**
  * Returns the revision at which the range is as it was at `unixMs`. Members record the time of a write slightly late. The
- * revision therefore never includes a later write, but may miss a write of the last seconds before that time.
+ * revision therefore never includes a later write, but may miss a write of the last seconds before that time. If the range has
+ * not changed since, the call rejects, unless `mayBeLatest` is set.
  */
-export async function revisionAt(scope: Scope, unixMs: number): Promise<number> {
+export async function revisionAt(
+  scope: Scope,
+  unixMs: number,
+  { mayBeLatest = false } = {},
+): Promise<number> {
   // This request only tests whether the member has the History service, so any key and revision will do.
   const probe = { key: toWireRange(scope.range).key, modRevision: 1 };
   if ((await askHistory(scope, probe)) === "unsupported")
@@ -158,15 +164,16 @@ export async function revisionAt(scope: Scope, unixMs: number): Promise<number> 
     throw notFound(
       `changes after ${timeText(unixMs)} may have been compacted. The oldest state in the store is --revision=${oldest}. ${ARCHIVE_ADVICE}`,
     );
-  // If nothing has changed since that time, an undo would succeed but restore nothing. So that is an error.
-  if (firstAfter === null) throw noChangeError(lastBefore, unixMs);
-  return firstAfter.kv.modRevision - 1;
+  if (firstAfter !== null) return firstAfter.kv.modRevision - 1;
+  if (mayBeLatest) return scope.revision;
+  // An undo would succeed, but restore nothing.
+  throw noChangeError(lastBefore, unixMs);
 }
 
 /** Throws unless the recorded time of `change` can be trusted to show that it was made after `unixMs`. */
 function assertMadeAfter(change: Change, unixMs: number): void {
   const revision = change.kv.modRevision - 1;
-  const advice = `Use --revision=${revision} to undo that change, or a later revision to keep it`;
+  const advice = `Use --revision=${revision} for the state before that change, or a later revision to keep it`;
   const mayBeEarlier = !isTimed(change) && change.earliestUnixMs <= unixMs;
   if (mayBeEarlier)
     throw notFound(
@@ -278,7 +285,7 @@ async function rowKeptByCompaction(
 }
 
 /** Returns the first revision from `revision` on that is not compacted. It tries `revision` itself, and then bisects. */
-async function firstUncompactedRevision(scope: Scope, revision: number): Promise<number> {
+export async function firstUncompactedRevision(scope: Scope, revision: number): Promise<number> {
   const { key } = toWireRange(scope.range);
   let [compacted, readable] = [revision - 1, scope.revision];
   for (let next = revision; next < readable; next = Math.ceil((compacted + readable) / 2)) {
@@ -294,24 +301,24 @@ async function firstUncompactedRevision(scope: Scope, revision: number): Promise
 }
 
 async function firstRow(scope: Scope, from: number): Promise<KeyValue | null> {
-  for await (const row of rowsFrom(scope, from)) return row;
+  for await (const { row } of eventsFrom(scope, from)) return row;
   return null;
 }
 
 /** The changes from `fromRevision` up to the revision of the scope. */
-async function* rowsFrom(
+export async function* eventsFrom(
   { client, range, revision, signal }: Scope,
   fromRevision: number,
-  only?: WatchOptions["only"],
-): AsyncGenerator<KeyValue, void, undefined> {
+  options: Pick<WatchOptions, "only" | "previous"> = {},
+): AsyncGenerator<WatchEvent, void, undefined> {
   if (fromRevision > revision) return;
   // etcd takes very long to split a large deletion into fragments.
-  const watch = client.watch(range, { fromRevision, only, signal, fragments: false });
+  const watch = client.watch(range, { ...options, fromRevision, signal, fragments: false });
   const progressTimer = setInterval(() => watch.requestProgress(), PROGRESS_EVERY_MS);
   const timer = setTimeout(() => void watch.close(), WATCH_MS_MAX);
   try {
     for await (const { events, nextRevision } of watch) {
-      for (const { row } of events) if (row.modRevision <= revision) yield row;
+      for (const event of events) if (event.row.modRevision <= revision) yield event;
       if (nextRevision > revision) return;
     }
   } finally {

@@ -35,10 +35,15 @@ export function indentedJson(text: string, sizeMax: number): string {
       shown += newLine() + token;
     } else if (token === "{" || token === "[" || token === ",") shown += token + newLine();
     else if (token === ":") shown += ": ";
-    else if (token.startsWith('"')) shown += token.replaceAll(UNPRINTABLE, jsonEscape);
+    else if (token.startsWith('"')) shown += escapeUnprintable(token);
     else shown += token.replaceAll(/\s/g, "");
   }
   return shown;
+}
+
+/** Returns a JSON string with the same meaning that cannot control a terminal. */
+export function escapeUnprintable(json: string): string {
+  return json.replaceAll(UNPRINTABLE, jsonEscape);
 }
 
 /** As `hexdump -C` prints it. */

@@ -6,7 +6,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { toKeyLine } from "../../node/cli/base/key-lines.ts";
-import { Planner } from "../../node/cli/ctl/undo/plan.ts";
+import { PastPairs } from "../../node/cli/ctl/changes/past-pairs.ts";
 import { AlarmAction, AlarmType } from "../../src/api/gen/maintenance.ts";
 import { Maintenance } from "../../src/api/gen/methods.ts";
 import { Client } from "../../src/client/client.ts";
@@ -77,6 +77,17 @@ for (const product of ["etcd", "quorate"] as const)
       const flags = /To take this back, run undo with (.*)\.\n/.exec(stdout)?.[1] ?? "";
       await expectUndo(at, `b/ --prefix --yes ${flags}`, 0, { recreate: 1, overwrite: 2, same: 2 });
       assert.deepEqual(await contentOf(client, "b/"), mixed);
+    });
+
+    it("keeps new keys that have a lease, also with --delete-new", async () => {
+      const { revision } = await client.kv.put("n/old", "");
+      const { id } = await client.leases.grant(600);
+      await client.kv.put("n/leader", "me", { lease: id });
+      await client.kv.put("n/new", "");
+      const flags = `--yes --delete-new --revision=${revision}`;
+      await expectUndo(at, `n/ --prefix ${flags}`, 0, { delete: 1, keepLeased: 1, same: 1 });
+      await expectUndo(at, `n/leader ${flags}`, 6, { keepLeased: 1 });
+      assert.deepEqual(await contentOf(client, "n/"), [`n/leader=me@${id}`, "n/old="]);
     });
 
     it("undoes the only write to a single key, but not the ones after it", async () => {
@@ -232,19 +243,12 @@ for (const product of ["etcd", "quorate"] as const)
       const { revision } = await client.kv.delete({ prefix: "g/" });
       const range = { prefix: Buffer.from("g/") };
       const scope = { client, range, revision, signal: new AbortController().signal };
-      const choices = {
-        overwrites: false,
-        deletesNew: false,
-        dropsLeases: false,
-        retakesLocks: false,
-        deletion: null,
-      };
-      const planner = new Planner(scope, revision - 1, choices);
+      const past = new PastPairs(scope, revision - 1);
       const keys: Uint8Array[] = [];
-      for await (const { key } of planner.decisions())
+      for await (const { key } of past.all(null))
         if (keys.push(key) === 1) await client.kv.compact(revision, { physical: true });
       assert.ok(keys.length < 26);
-      assert.deepEqual(planner.cutAfter, keys.at(-1));
+      assert.deepEqual(past.cutAfter, keys.at(-1));
     });
 
     it("reaches a version that a compaction has kept, and names the archive for the others", async () => {

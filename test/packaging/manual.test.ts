@@ -61,6 +61,12 @@ const READY = /ready\. Clients connect to/;
 const ANNOUNCED = /# (Error: .+|\{.+\})$/m;
 const FAILED = /<exit [1-9]/;
 
+/** Starts etcd beside the cluster of the README, and points the commands to it. */
+const WITH_ETCD = `export ETCDCTL_ENDPOINTS=http://127.0.0.1:6379
+etcd --data-dir=data/etcd --listen-peer-urls=http://127.0.0.1:6380 \\
+  --listen-client-urls=$ETCDCTL_ENDPOINTS --advertise-client-urls=$ETCDCTL_ENDPOINTS 2>etcd.log &
+until etcdctl endpoint health; do sleep 1; done`;
+
 function read(page: string): string {
   return readFileSync(join(ROOT, page), "utf8");
 }
@@ -182,10 +188,12 @@ describe("the commands of the manual", () => {
     }
   }
 
-  async function tryPage(page: string): Promise<void> {
+  /** `first` has commands to type before those of the page. */
+  async function tryPage(page: string, first = ""): Promise<void> {
     const main = await open();
     const shells = [main];
     try {
+      await typeCommands(main, first, shells);
       for (const { language, code } of blocksOf(page)) {
         const file = /^# ([\w.-]+\.yaml)\b/.exec(code)?.[1];
         if (file !== undefined) writeFileSync(join(checkout, file), code);
@@ -226,6 +234,9 @@ describe("the commands of the manual", () => {
   });
 
   for (const page of pagesToType()) it(`work as ${page} says`, () => tryPage(page));
+
+  it("work as docs/configuration-from-git.md says, with etcd", () =>
+    tryPage("docs/configuration-from-git.md", WITH_ETCD));
 
   it("make only files that git ignores", () => {
     const store = execFileSync("git", ["rev-parse", "--absolute-git-dir"], { cwd: ROOT });

@@ -14,6 +14,7 @@ import { installPackage } from "../support/package.ts";
 import { Pki, issue } from "../support/tls.ts";
 import { type Finished, run, until } from "../support/tools.ts";
 import { command } from "../support/command-io.ts";
+import { scratch } from "../support/fixtures/offline.ts";
 import { Terminal } from "../support/terminal.ts";
 import { KubernetesStub, secret } from "./kubernetes-stub.ts";
 
@@ -223,6 +224,20 @@ describe("kubectl quorate ctl", () => {
     await prepare("del", "undone/", "--prefix");
     const { code, stdout, stderr } = await plugin("undo", "kv", "undone/", "--prefix", "--yes");
     assert.deepEqual([code, /Brought 1 key back/.test(stdout)], [0, true], stderr);
+  });
+
+  it("applies, compares, and exports, and takes an apply back with the command that it printed", async () => {
+    await prepare("put", "config/color", "red");
+    using folder = scratch();
+    const file = join(folder.path, "config.yaml");
+    assert.equal((await plugin("export", "kv", "config/", file)).code, 0);
+    await prepare("put", "config/color", "blue");
+    assert.equal((await plugin("diff", "kv", "config/", file)).code, 1);
+    assert.equal((await plugin("diff", "missing", "config/", file)).code, 2);
+    const { stdout } = await plugin("apply", "kv", "config/", file, "--yes");
+    const command = /^kubectl quorate (.*)\n$/m.exec(stdout)?.[1] ?? assert.fail(stdout);
+    assert.equal((await plugin(...command.split(" "), "--yes")).code, 0);
+    assert.equal((await ctl(["get", "config/color"])).stdout, "config/color\nblue\n");
   });
 
   it("serves the console until Ctrl-C, also after its connections were cut", async () => {

@@ -2,13 +2,14 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { rmSync, statSync } from "node:fs";
+import { rmSync, statSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import { Client } from "../../src/client/client.ts";
 import { Cluster, MAIN } from "../support/cluster.ts";
+import { ConfigCommands, documentOf, numberedKeys } from "../support/configuration.ts";
 import { HistoryCommand } from "../support/history.ts";
 import { Terminal } from "../support/terminal.ts";
 import { run, until } from "../support/tools.ts";
@@ -154,6 +155,37 @@ describe("undo", () => {
     assert.equal((await agreed.end()).code, 6);
     const wanted = ["ask/\u001B[2K=", `ask/0=${VALUE}`, "ask/1=later", `ask/2=${VALUE}`];
     assert.deepEqual(await contentOf(client, "ask/"), wanted);
+  });
+
+  it("is like apply in how it asks at a terminal, where apply also shows its progress", async (context) => {
+    const file = join(cluster.folder, "asked.json");
+    writeFileSync(file, documentOf("asked/", numberedKeys(600, "v")).stdin);
+    for (const [answer, code, count] of [
+      ["n", 5, 0],
+      ["y", 0, 600],
+    ] as const) {
+      const line = `"${process.execPath}" "${MAIN}" ctl apply asked/ ${file} --batches`;
+      const terminal = new Terminal(line, { ETCDCTL_ENDPOINTS: at });
+      context.after(() => terminal.close());
+      await terminal.shows(/Compared 500 keys.*Change 600 keys\? \[y\/N\] /s);
+      terminal.type(`${answer}\r`);
+      if (count > 0) await terminal.shows("Wrote 500 keys");
+      assert.deepEqual(
+        [(await terminal.end()).code, await client.kv.count({ prefix: "asked/" })],
+        [code, count],
+      );
+    }
+  });
+
+  it("shares --at with export and diff, for which no change since is no error", async () => {
+    const ctl = new ConfigCommands(at);
+    await client.kv.put("then/a", "good");
+    const good = await timeAfter("then/a");
+    await ctl.expect(0, `diff then/ --at=${good}`);
+    await client.kv.put("then/a", "bad");
+    await timeAfter("then/a");
+    assert.match((await ctl.expect(1, `diff then/ --at=${good}`)).stdout, /-good\n +\+bad/);
+    assert.match((await ctl.expect(0, `export then/ --at=${good}`)).stdout, /then\/a: good/);
   });
 
   it("writes each key once if two runs race, or if a response is lost", async () => {

@@ -2,6 +2,7 @@
 import { AUTH_COMMANDS } from "./auth.ts";
 import { CHECK_PERF_COMMAND } from "./check-perf.ts";
 import { COMPLETION_COMMAND } from "./completion.ts";
+import { CONFIG_COMMANDS } from "./config/commands.ts";
 import { CONSOLE_COMMAND } from "./console.ts";
 import type { CtlCommand } from "./context.ts";
 import { DOCTOR_COMMAND } from "./doctor.ts";
@@ -61,6 +62,7 @@ export const CTL_COMMANDS: readonly CtlCommand[] = [
   ...HOLDERS_COMMANDS,
   HISTORY_COMMAND,
   UNDO_COMMAND,
+  ...CONFIG_COMMANDS,
   CONSOLE_COMMAND,
 ];
 

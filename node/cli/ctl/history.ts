@@ -1,13 +1,19 @@
 /** Implements `quorate ctl history`, which shows who changed a key, when, and how. It can also print one version of the key. */
 import { CLUSTER_ID, PLACE, STORE } from "../../../src/backup/flags.ts";
-import { size } from "../../../src/base/columns.ts";
 import { columnsOf, fitText } from "../../../src/base/terminal-text.ts";
 import { timeText } from "../../../src/base/time-text.ts";
 import type { HistoryPoint, KeyArchive } from "../../../src/reports/archived-changes.ts";
-import type { HistoryReport, KeyVersion } from "../../../src/reports/history-report.ts";
+import type {
+  HistoryReport,
+  KeyVersion,
+  PrefixHistoryReport,
+  RevisionOrigin,
+} from "../../../src/reports/history-report.ts";
 import type { Change } from "../../../src/reports/key-changes.ts";
 import { shownKey } from "../../../src/reports/report.ts";
 import * as flag from "../../../src/process/flag.ts";
+import { SHOW_KEYS_FLAG } from "./changes/flags.ts";
+import { valueLines } from "./changes/value-text.ts";
 import { type Context, command } from "./context.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
 import { keyOf, LITERAL_FLAG, pointOf } from "./past.ts";
@@ -23,7 +29,6 @@ const ARCHIVE_FLAGS = {
     ...PLACE.cluster,
     help: "also read the archive with this name, from the store that the flags below describe",
   },
-  since: momentFlag("since", "24h", "read the archive back to this time"),
   "cluster-id": {
     ...CLUSTER_ID["cluster-id"],
     help: "read the archive of the cluster with this ID, such as the cluster that a restore has replaced",
@@ -33,6 +38,12 @@ const ARCHIVE_FLAGS = {
 };
 
 const FLAGS = {
+  prefix: flag.boolean(false, "list the changes of all keys that have KEY as their prefix"),
+  since: momentFlag(
+    "since",
+    null,
+    "list only the changes from this time on; with an archive, read it back to this time instead (default: 24h)",
+  ),
   at: momentFlag("at", null, "print only the version that the key had at this time"),
   revision: flag.integer(null, "print only the version that the key had at this revision", {
     min: 1,
@@ -47,27 +58,29 @@ const FLAGS = {
     false,
     "with --at or --revision, print a manifest for kubectl apply, even if KEY is a plain key",
   ),
-  limit: flag.integer(20, "maximum number of versions to list", { min: 1, max: 1_000 }),
+  limit: flag.integer(20, "maximum number of versions to list, or with --prefix, of revisions", {
+    min: 1,
+    max: 1_000,
+  }),
   "before-revision": flag.integer(null, "list only the versions before this revision", {
     min: 1,
     max: Number.MAX_SAFE_INTEGER,
   }),
   "no-diff": flag.boolean(false, "list each version on one line, without its diff"),
   "show-secrets": flag.boolean(false, "show the contents of Kubernetes Secrets"),
+  ...SHOW_KEYS_FLAG,
   ...ARCHIVE_FLAGS,
 };
 
 type Ctl = Context<typeof FLAGS>;
 
-/** For a version without a diff, the value is printed if it has at most this many lines. Otherwise only its size is printed. */
-const VALUE_LINES_MAX = 5;
-const INDENT = "    ";
+const ARCHIVE_DEFAULT_MS = 24 * 3_600_000;
 
 export const HISTORY_COMMAND = command({
   words: "history",
   usage: "KEY",
   bytesFrom: 0,
-  help: "lists the versions of a key, each with its time, user, and diff, or prints one version",
+  help: "lists the versions of a key, or the changes under a prefix, each with its time, user, and diff, or prints one version",
   misuse: "history needs one argument: a key, or a Kubernetes object as deployments/NAMESPACE/NAME",
   flags: FLAGS,
   formats: REPORT_FORMATS,
@@ -79,6 +92,10 @@ export const HISTORY_COMMAND = command({
     const point = pointOf(ctl.flags);
     if (point === null && (raw || manifest))
       throw badArgs(`--${raw ? "raw" : "manifest"} needs --at or --revision`);
+    if (ctl.flags.prefix) {
+      if (point === null) return await listPrefix(ctl, name);
+      throw badArgs("for a prefix at a time or a revision, use export or diff");
+    }
     using archive = await openArchive(ctl);
     const { key, isObject } = await keyOf(ctl, name);
     // Only the flags and the form of KEY decide whether a manifest is printed, never the value's content. Otherwise, a user who
@@ -93,7 +110,8 @@ async function openArchive({ flags, io }: Ctl): Promise<(KeyArchive & Disposable
   if (flags["no-archive"]) return undefined;
   if (flags.cluster !== null) {
     const { RestoringArchive } = await import("../offline/key-archive.ts");
-    return await RestoringArchive.open(flags, io);
+    const since = flags.since ?? Date.now() - ARCHIVE_DEFAULT_MS;
+    return await RestoringArchive.open({ ...flags, since }, io);
   }
   const names = ["store-dir", "store", "s3-bucket", "path", "cluster-id"] as const;
   const given = names.find((name) => flags[name] !== null);
@@ -108,6 +126,7 @@ async function list(ctl: Ctl, key: Uint8Array, archive: KeyArchive | undefined):
     key,
     limit: flags.limit,
     beforeRevision: flags["before-revision"],
+    sinceUnixMs: archive === undefined ? flags.since : null,
     showsSecrets: flags["show-secrets"],
     archive,
     signal: io.signal,
@@ -123,9 +142,45 @@ async function list(ctl: Ctl, key: Uint8Array, archive: KeyArchive | undefined):
   const [latest] = report.versions;
   // undo reads only the cluster's store, so it cannot bring back a version that is only in an archive.
   const canUndo = latest?.kind === "deleted" && report.versions[1]?.source === "store";
-  if (latest === undefined)
-    ctl.warn("history takes one whole key. For deletions under a prefix, use undo with --prefix.");
+  if (latest === undefined && flags.since === null)
+    ctl.warn("If this is a prefix, add --prefix. To bring back its keys, use undo with --prefix.");
   else if (canUndo) ctl.warn("The command undo brings this key back.");
+}
+
+async function listPrefix(ctl: Ctl, name: string): Promise<void> {
+  const { flags, io } = ctl;
+  const { readPrefixHistory } = await import("../../../src/reports/history-prefix.ts");
+  const report = await readPrefixHistory(await ctl.client(), {
+    prefix: (await keyOf(ctl, name, true)).key,
+    limit: flags.limit,
+    keysMax: flags["show-keys"],
+    beforeRevision: flags["before-revision"],
+    sinceUnixMs: flags.since,
+    showsSecrets: flags["show-secrets"],
+    signal: io.signal,
+  });
+  const hasArchive = flags.cluster !== null && !flags["no-archive"];
+  const gaps = [...report.gaps, ...(hasArchive ? ["--prefix does not read the archive."] : [])];
+  showReport(ctl, { ...report, gaps }, (width) => prefixText(report, !flags["no-diff"], width));
+  if (ctl.format === "simple" && report.nextBeforeRevision !== null)
+    ctl.warn(`Older changes: --before-revision=${report.nextBeforeRevision}`);
+}
+
+function prefixText(
+  { revisions }: PrefixHistoryReport,
+  showsDiffs: boolean,
+  width: number | null,
+): string {
+  if (revisions.length === 0) return "no changes found\n";
+  const lines = revisions.flatMap(({ count, changes, ...origin }) => [
+    fitText(headline(origin, ""), width),
+    ...changes.flatMap((change) => [
+      `  ${change.kind} ${change.key.text}`,
+      ...(showsDiffs ? valueLines(change, width) : []),
+    ]),
+    ...(count > changes.length ? [`  and ${count - changes.length} more (see --show-keys)`] : []),
+  ]);
+  return `${lines.join("\n")}\n`;
 }
 
 async function printVersion(
@@ -188,58 +243,23 @@ function historyText(
   width: number | null,
 ): string {
   if (versions.length === 0) return "no versions found\n";
-  const lines = versions.flatMap((version) => [
-    fitText(headline(version), width),
-    ...(detail === "diffs" ? details(version).flatMap((line) => indented(line, width)) : []),
-  ]);
+  const lines = versions.flatMap((version) => {
+    const { kind, value } = version;
+    const manager = value?.manager ? ` (latest field manager: ${value.manager})` : "";
+    return [
+      fitText(headline(version, ` ${kind}`) + manager, width),
+      ...(detail === "diffs" ? valueLines(version, width) : []),
+    ];
+  });
   return `${lines.join("\n")}\n`;
 }
 
-function headline({
-  revision,
-  kind,
-  unixMs,
-  isTimeVague,
-  user,
-  by,
-  cause,
-  value,
-}: KeyVersion): string {
+function headline(origin: RevisionOrigin, kind: string): string {
+  const { revision, unixMs, isTimeVague, user, by, cause } = origin;
   // The time is rounded up to a whole second, so that --at with this time finds this version.
   const time = unixMs === null ? "" : `${isTimeVague ? "before " : ""}${timeText(unixMs + 999)}  `;
   let author = ", user unknown";
   // `by` has the user and the cause as text, such as "alice" or "its lease expired".
   if (user !== null) author = cause === "leaseExpired" ? `: ${by}` : ` by ${by}`;
-  const manager = value?.manager ? ` (latest field manager: ${value.manager})` : "";
-  return `${time}revision ${revision} ${kind}${author}${manager}`;
-}
-
-function details({ value, diff }: KeyVersion): readonly string[] {
-  if (value === null) return [];
-  if (diff === null) {
-    const lines = value.text.split("\n");
-    if (lines.length <= VALUE_LINES_MAX && !value.isCut) return lines.map((line) => ` ${line}`);
-    return [`(${size(value.bytes)}${value.isHidden ? ", hidden without --show-secrets" : ""})`];
-  }
-  const { lines, isCut } = diff;
-  if (lines.length === 0)
-    return [
-      isCut
-        ? "(too large to compare in full; the beginning is unchanged)"
-        : "(no visible difference)",
-    ];
-  if (isCut) return [...lines, "(there may be more differences than are shown)"];
-  // The header of a first hunk that starts at line 1 tells the reader nothing, so it is left out.
-  return lines[0]?.startsWith("@@ -1,") ? lines.slice(1) : lines;
-}
-
-/**
- * Indents a line of a diff, and wraps it at the terminal's width. It breaks at any character, because spaces are content. The
- * first column is for the diff's marker, such as `+` or `-`, and stays blank on continuation lines.
- */
-function indented(line: string, width: number | null): readonly string[] {
-  if (width === null) return [INDENT + line];
-  const room = Math.max(1, width - INDENT.length - 1);
-  const parts = line.slice(1).match(new RegExp(`.{1,${room}}`, "gsu")) ?? [""];
-  return parts.map((part, at) => `${INDENT}${at === 0 ? line.charAt(0) : " "}${part}`);
+  return `${time}revision ${revision}${kind}${author}`;
 }

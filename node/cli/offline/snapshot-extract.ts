@@ -1,19 +1,20 @@
 /**
  * `quorate snapshot extract FILE`: prints keys of a snapshot, so that they can be written back without a restore of everything.
  */
-import { once } from "node:events";
+import { addAbortListener, once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Key, prefixEnd, toKey } from "../../../src/base/bytes.ts";
+import type { KeyValue } from "../../../src/api/gen/mvcc.ts";
+import { fromKey, type Key, prefixEnd, successor, toKey } from "../../../src/base/bytes.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { bytesOfWord } from "../../../src/base/words.ts";
 import { plainQuery } from "../../../src/mvcc/range.ts";
 import { keyOf, leaseOf, valueOf } from "../../../src/mvcc/record.ts";
-import type { Store } from "../../../src/mvcc/store.ts";
 import { OPEN_END } from "../../../src/mvcc/tree-node.ts";
 import { NO_MEMBER } from "../../../src/raft/types.ts";
 import * as flag from "../../../src/process/flag.ts";
+import { parseFlags } from "../../../src/process/flag-parser.ts";
 import { openStateMachine } from "../../server/boot/open-member.ts";
 import { loadConfig } from "../../base/config/config.ts";
 import type { CommandIo } from "../base/command-io.ts";
@@ -38,48 +39,62 @@ export const COMMAND = command({
     ...SOURCE_FLAGS,
   },
   async run(flags, io, [path]) {
-    // The default configuration, without flags or environment variables.
-    const config = loadConfig([], {});
-    const prefix = toKey(bytesOfWord(flags.prefix));
-    const source = await openRestoreSource(path, flags, config, io);
-    const folder = await mkdtemp(join(tmpdir(), "quorate-extract-"));
-    try {
-      const storePath = join(folder, "store");
-      await source.fill(storePath).catch((thrown: unknown) => {
-        throw explainFullDisk(thrown, folder);
-      });
-      const { options, failed } = quietOptions(config);
-      const machine = await openStateMachine(options, storePath, { memberId: NO_MEMBER });
-      try {
-        // `failed` rejects if the store fails in the background.
-        await Promise.race([print(machine.store, prefix, io), failed]);
-      } finally {
-        await machine.close();
-      }
-    } finally {
-      await source.close();
-      await rm(folder, { recursive: true, force: true });
+    let isEmpty = true;
+    for await (const rows of snapshotPages(path, bytesOfWord(flags.prefix), io, flags)) {
+      isEmpty &&= rows.length === 0;
+      const lines = rows.map(({ key, value, lease }) => toKeyLine(key, value, lease !== 0n));
+      if (!io.stdout.write(lines.join(""))) await once(io.stdout, "drain");
     }
+    if (isEmpty) io.stderr.write("no keys found\n");
   },
 });
 
-async function print(store: Store, prefix: Key, io: CommandIo): Promise<void> {
-  const end = prefixEnd(prefix) ?? OPEN_END;
+type Page = readonly Pick<KeyValue, "key" | "value" | "lease">[];
+
+/** Unpacks a snapshot in a temporary folder, and yields its keys under `prefix` in key order. */
+export async function* snapshotPages(
+  path: string,
+  prefix: Uint8Array,
+  io: CommandIo,
+  flags: flag.FlagValues<typeof SOURCE_FLAGS> = parseFlags(SOURCE_FLAGS, []).values,
+): AsyncGenerator<Page, void, undefined> {
+  // The default configuration, without flags or environment variables.
+  const config = loadConfig([], {});
+  await using cleanup = new AsyncDisposableStack();
+  const source = await openRestoreSource(path, flags, config, io);
+  cleanup.defer(() => source.close());
+  const folder = await mkdtemp(join(tmpdir(), "quorate-extract-"));
+  cleanup.defer(() => rm(folder, { recursive: true, force: true }));
+  const storePath = join(folder, "store");
+  await source.fill(storePath).catch((thrown: unknown) => {
+    throw explainFullDisk(thrown, folder);
+  });
+  const { options, failed } = quietOptions(config);
+  const machine = await openStateMachine(options, storePath, { memberId: NO_MEMBER });
+  cleanup.defer(() => machine.close());
+  // `failed` rejects if the store fails in the background. Racing it against each read would keep every page in memory.
+  const broken = new AbortController();
+  failed.catch((thrown: unknown) => broken.abort(thrown));
+  const end = prefixEnd(toKey(prefix)) ?? OPEN_END;
   // The empty key is no user's. A restore stores it to raise the revision.
-  const first = prefix === "" ? ("\0" as Key) : prefix;
-  for (let from: Key = first, more = true; more;) {
+  for (let from = (toKey(prefix) || "\0") as Key; ;) {
     io.signal.throwIfAborted();
     // Revision 0 means the newest revision, which is always readable.
-    const found = await store.range(plainQuery(from, end, 0, ROWS_PER_READ));
-    if (found.kind !== "rows") throw new QuorateError("internal", "the newest revision is there");
-    if (from === first && found.rows.length === 0) io.stderr.write("no keys found\n");
-    const lines = found.rows.map((row) =>
-      toKeyLine(Buffer.from(keyOf(row), "latin1"), valueOf(row), leaseOf(row) !== 0n),
+    const read = Promise.withResolvers<Awaited<ReturnType<typeof machine.store.range>>>();
+    using _listener = addAbortListener(broken.signal, () => read.reject(broken.signal.reason));
+    void Promise.try(() => machine.store.range(plainQuery(from, end, 0, ROWS_PER_READ))).then(
+      read.resolve,
+      read.reject,
     );
-    if (!io.stdout.write(lines.join(""))) await once(io.stdout, "drain");
+    const found = await read.promise;
+    if (found.kind !== "rows") throw new QuorateError("internal", "the newest revision is there");
+    yield found.rows.map((row) => ({
+      key: fromKey(keyOf(row)),
+      value: valueOf(row),
+      lease: leaseOf(row),
+    }));
     const last = found.rows.at(-1);
-    more = found.more && last !== undefined;
-    // Appending a zero byte gives the lowest key after the last one.
-    if (last !== undefined) from = `${keyOf(last)}\0` as Key;
+    if (!found.more || last === undefined) return;
+    from = successor(keyOf(last));
   }
 }

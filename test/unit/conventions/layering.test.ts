@@ -193,7 +193,7 @@ const MEMBER: Program = {
       "server/listeners.ts",
     ],
     ws: ["server/http/gateway/"],
-    yaml: ["base/config/"],
+    yaml: ["base/config/", "cli/ctl/config/read-yaml.ts"],
     "d3-hierarchy": ["console/page/"],
     preact: ["console/page/"],
     "preact/": ["console/page/"],

@@ -17,7 +17,7 @@ type Lines = () => AsyncIterable<KeyLine>;
  * each key once, with its last line.
  */
 export async function openKeyFile(input: Input, path: string): Promise<AsyncIterable<KeyLine>> {
-  const inputName = descriptorOf(path) === 0 ? "standard input" : path;
+  const inputName = inputNameOf(path);
   const pipedBytes = await readIfPiped(input, path, inputName);
   const lines: Lines = () => keysOf(inputName, pipedBytes ?? streamUserBytes(path));
   // The keys may not fit into memory, but their checksums do.
@@ -69,19 +69,32 @@ async function readIfPiped(
   path: string,
   inputName: string,
 ): Promise<readonly Buffer[] | null> {
-  const isStandardInput = descriptorOf(path) === 0;
-  if (!isStandardInput && !isPipe(path)) return null;
-  const pieces: Buffer[] = [];
-  let bytes = 0;
-  for await (const piece of isStandardInput ? input.pieces() : streamUserBytes(path)) {
-    bytes += piece.length;
+  if (descriptorOf(path) !== 0 && !isPipe(path)) return null;
+  return await readWhole(input, path, (bytes) => {
     if (bytes > PIPE_BYTES_MAX)
       throw badArgs(
         `${inputName} has more than 1 GiB, which is not kept in memory: name a file instead`,
       );
+  });
+}
+
+/** Reads a file, a pipe, or standard input. `checkSize` gets the number of bytes so far, and throws if they are too many. */
+export async function readWhole(
+  input: Input,
+  path: string,
+  checkSize: (bytes: number) => void,
+): Promise<Buffer[]> {
+  const pieces: Buffer[] = [];
+  let bytes = 0;
+  for await (const piece of descriptorOf(path) === 0 ? input.pieces() : streamUserBytes(path)) {
+    checkSize((bytes += piece.length));
     pieces.push(Buffer.from(piece));
   }
   return pieces;
+}
+
+export function inputNameOf(path: string): string {
+  return descriptorOf(path) === 0 ? "standard input" : path;
 }
 
 async function* keysOf(

@@ -1,17 +1,12 @@
 /** Counts keys by what a command does with them, and shows those groups and the progress. */
-import * as flag from "../../../../src/process/flag.ts";
+import { columnsOf } from "../../../../src/base/terminal-text.ts";
 import { type ShownKey, shownKey } from "../../../../src/reports/report.ts";
 import { CLEAR_LINE, type CommandIo } from "../../base/command-io.ts";
+import type { Action } from "./compare.ts";
 import type { Outcome } from "./write.ts";
 
 /** The number of keys between two updates of the progress line. */
 const PROGRESS_KEYS = 500;
-
-export const SHOW_KEYS_FLAG = {
-  "show-keys": flag.integer(10, "maximum number of keys to list in each part of the output", {
-    min: 0,
-  }),
-};
 
 export interface KeyGroup {
   readonly count: number;
@@ -38,6 +33,10 @@ export class Tally<Name extends string> {
 
 export function countOf<Name extends string>(groups: Groups<Name>, ...names: Name[]): number {
   return names.reduce((sum, name) => sum + (groups[name]?.count ?? 0), 0);
+}
+
+export function writeCountOf(plan: Groups<Action>): number {
+  return countOf(plan, "recreate", "overwrite", "delete");
 }
 
 export function keysText(count: number): string {
@@ -74,17 +73,30 @@ export function textOf(lines: readonly (string | null)[]): string {
   return lines.flatMap((line) => (line === null ? [] : `${line}\n`)).join("");
 }
 
-/** Shows a line such as "Compared 1500 keys" on the terminal. `count` adds one key, and disposing clears the line. */
-export function startProgressLine(io: CommandIo, verb: string): Disposable & { count(): void } {
-  let keys = 0;
-  const show = (text: string): void => {
-    if (io.isTerminal && keys >= PROGRESS_KEYS) io.stderr.write(CLEAR_LINE + text);
-  };
+export interface ProgressOptions {
+  /** Whether the command prints meanwhile. Progress is then shown only if that output does not go to a terminal. */
+  readonly isBesideOutput?: boolean;
+}
+
+/** Shows a line such as "Compared 1500 keys" on the terminal. `count` adds keys, and disposing clears the line. */
+export function startProgressLine(
+  io: CommandIo,
+  verb: string,
+  { isBesideOutput = false }: ProgressOptions = {},
+): Disposable & { count(added?: number): void } {
+  const isWanted = io.isTerminal && !(isBesideOutput && columnsOf(io.stdout) !== null);
+  let [keys, shownKeys] = [0, 0];
   return {
-    count() {
-      if (++keys % PROGRESS_KEYS === 0) show(`${verb} ${keys} keys`);
+    count(added = 1) {
+      keys += added;
+      if (!isWanted || keys < shownKeys + PROGRESS_KEYS) return;
+      shownKeys = keys;
+      io.stderr.write(`${CLEAR_LINE}${verb} ${keys} keys`);
     },
-    [Symbol.dispose]: () => show(""),
+    [Symbol.dispose]() {
+      if (shownKeys > 0) io.stderr.write(CLEAR_LINE);
+      shownKeys = 0;
+    },
   };
 }
 

@@ -1,7 +1,7 @@
 /** Declares `quorate ctl undo`, which brings a key or a prefix back to a past revision. */
 import { command } from "../context.ts";
 import { badArgs } from "../exit.ts";
-import { keyOf, pointOf } from "../past.ts";
+import { pointOf } from "../past.ts";
 import { REPORT_FORMATS } from "../report.ts";
 import { UNDO_FLAGS } from "./flags.ts";
 
@@ -21,14 +21,20 @@ export const UNDO_COMMAND = command({
     const target = pointOf(ctl.flags);
     if (ctl.flags.deletion !== null && target !== null)
       throw badArgs("--deletion names its own revision: remove --revision or --at");
+    const { written, deletion, overwrite } = ctl.flags;
+    const hasOtherChoice =
+      target !== null || deletion !== null || overwrite || ctl.flags["delete-new"];
+    if (written !== null && hasOtherChoice)
+      throw badArgs(
+        "--written says exactly what to undo: remove --revision, --at, --deletion, --overwrite, and --delete-new",
+      );
     // --delete-new deletes keys, and the default target is the revision before the latest deletion. Without a fixed target,
     // running the same command again would therefore bring back the keys that it has just deleted.
     if (ctl.flags["delete-new"] && target === null)
       throw badArgs("--delete-new needs --revision or --at. --dry-run alone finds the revision");
     if (ctl.flags["skip-leased"] && ctl.flags["retake-locks"])
       throw badArgs("use either --skip-leased or --retake-locks");
-    const { key } = await keyOf(ctl, name, ctl.flags.prefix);
     const { undo } = await import("./run.ts");
-    return await undo(ctl, key, target);
+    return await undo(ctl, name, target);
   },
 });

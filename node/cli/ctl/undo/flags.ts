@@ -1,6 +1,6 @@
 /** The flags of `quorate ctl undo`. */
 import * as flag from "../../../../src/process/flag.ts";
-import { SHOW_KEYS_FLAG } from "../changes/report.ts";
+import { CONFIRMATION_FLAGS, SHOW_KEYS_FLAG } from "../changes/flags.ts";
 import type { Context } from "../context.ts";
 import { LITERAL_FLAG } from "../past.ts";
 import { momentFlag } from "../report.ts";
@@ -16,10 +16,15 @@ export const UNDO_FLAGS = {
     min: 2,
     max: Number.MAX_SAFE_INTEGER - 1,
   }),
+  written: flag.text(
+    null,
+    "take back only the writes of these revisions, such as 7 or 7-9,12, and keep the keys that were changed since",
+    { placeholder: "REVISIONS" },
+  ),
   at: momentFlag("at", null, "go back to this time"),
   overwrite: flag.boolean(
     false,
-    "also overwrite keys that were changed or recreated after the target revision",
+    "also overwrite keys that were changed or recreated after the target revision, unless they have a lease",
   ),
   "delete-new": flag.boolean(false, "also delete keys that were created after the target revision"),
   "drop-leases": flag.boolean(
@@ -34,8 +39,7 @@ export const UNDO_FLAGS = {
     false,
     "do not bring back deleted keys whose lease is still alive, such as a lock that a running client has released",
   ),
-  "dry-run": flag.boolean(false, "print the plan, and write nothing"),
-  yes: flag.boolean(false, "write without asking", { short: "y" }),
+  ...CONFIRMATION_FLAGS,
   ...SHOW_KEYS_FLAG,
   ...LITERAL_FLAG,
 };

@@ -5,7 +5,7 @@
 import { isMarkedForDeletion } from "../../../../src/reports/kubernetes/deletion-mark.ts";
 import type { Scope } from "../../../../src/reports/past-revision.ts";
 import { shownKey } from "../../../../src/reports/report.ts";
-import type { UndoStep } from "./plan.ts";
+import type { Step } from "../changes/compare.ts";
 import type { MarkedObjects } from "./report.ts";
 
 const VERSIONS_MAX = 200;
@@ -13,9 +13,10 @@ const VERSIONS_MAX = 200;
 export class MarkedObjectFinder {
   #count = 0;
   /** The marked object whose value was written at the lowest revision. */
-  #oldest: Pick<UndoStep, "key" | "pastRevision"> | null = null;
+  #oldest: { readonly key: Uint8Array; readonly pastRevision: number } | null = null;
 
-  async add({ key, value, pastRevision }: UndoStep): Promise<void> {
+  /** `pastRevision` is the revision at which the step's value was written. */
+  async add({ key, value }: Step, pastRevision: number): Promise<void> {
     if (!(await isMarkedForDeletion(value))) return;
     this.#count++;
     if (pastRevision < (this.#oldest?.pastRevision ?? Number.POSITIVE_INFINITY))

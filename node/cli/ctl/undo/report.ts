@@ -4,6 +4,7 @@
  */
 import { timeText } from "../../../../src/base/time-text.ts";
 import type { ShownKey } from "../../../../src/reports/report.ts";
+import type { Action } from "../changes/compare.ts";
 import {
   countOf,
   groupLines,
@@ -13,9 +14,9 @@ import {
   OUTCOME_TITLES,
   textOf,
   type Titles,
+  writeCountOf,
 } from "../changes/report.ts";
 import type { Outcome } from "../changes/write.ts";
-import type { Decision } from "./plan.ts";
 
 export interface ShownDeletion {
   readonly revision: number;
@@ -44,6 +45,8 @@ export interface MarkedObjects {
 }
 
 export interface UndoPlan {
+  /** The cluster's ID and endpoints. */
+  readonly cluster: string;
   readonly key: ShownKey;
   readonly isPrefix: boolean;
   /** The revision to go back to. */
@@ -52,6 +55,8 @@ export interface UndoPlan {
   readonly deletion: ShownDeletion | null;
   /** The value of `--deletion`. Only the keys that were deleted at this revision come back. */
   readonly onlyDeletion: number | null;
+  /** The value of `--written`. Only the writes of these revisions are taken back. */
+  readonly onlyWritten: string | null;
   /**
    * The last ten deletions and the largest deletion, latest first, for the user to choose from. Empty unless there are several.
    */
@@ -62,7 +67,7 @@ export interface UndoPlan {
   /** The first revision that was searched, if the store may have older deletions under the prefix. Otherwise null. */
   readonly searchedFrom: number | null;
   /** The keys, grouped by what `undo` will do with them. */
-  readonly plan: Groups<Decision["action"]>;
+  readonly plan: Groups<Action>;
   /** The keys to recreate whose lease is still alive, so that they belong to a running client; null if there are none. */
   readonly withLiveLease: KeyGroup | null;
   /** The Kubernetes objects to be written that were already marked for deletion. */
@@ -79,12 +84,14 @@ export interface UndoResult {
   readonly savedFile: string | null;
 }
 
-const PLAN_TITLES: Titles<Decision["action"]> = [
+const PLAN_TITLES: Titles<Action> = [
   ["recreate", "Recreate # deleted since then"],
   ["overwrite", "Overwrite # changed since then"],
   ["delete", "Delete # created since then"],
   ["keepChanged", "Keep # changed or recreated since then (see --overwrite)"],
   ["keepNew", "Keep # created since then (see --delete-new)"],
+  ["keepLeased", "Keep # created since then with a lease, which may be a lock"],
+  ["changedSince", "Keep # that another write has changed since"],
   ["leaseEnded", "Skip # whose lease has ended (see --drop-leases)"],
   ["lock", "Skip # of a lock or an election, which may have been released (see --retake-locks)"],
   ["leased", "Skip # whose lease is still alive"],
@@ -98,14 +105,12 @@ const LIVE_LEASE_TITLES: Titles<"withLiveLease"> = [
 ];
 
 export function planText(report: UndoPlan): string {
-  const { key, isPrefix, revision, plan, withLiveLease, marked, cutAfter } = report;
-  const name = `the ${isPrefix ? "prefix" : "key"} "${key.text}"`;
+  const { plan, withLiveLease, marked, cutAfter } = report;
   const same = countOf(plan, "same");
   return textOf([
     ...deletionLines(report),
-    report.onlyDeletion === null
-      ? `Plan to bring ${name} back to revision ${revision}:`
-      : `Plan to undo the deletion at revision ${report.onlyDeletion} for ${name}:`,
+    `Cluster ${report.cluster}`,
+    planTitle(report),
     ...groupLines(PLAN_TITLES, plan).map((line) => `  ${line}`),
     same > 0 ? `  Leave ${keysText(same)} with the same value as then.` : null,
     ...groupLines(LIVE_LEASE_TITLES, withLiveLease === null ? {} : { withLiveLease }),
@@ -115,9 +120,18 @@ export function planText(report: UndoPlan): string {
   ]);
 }
 
+function planTitle({ key, isPrefix, revision, onlyDeletion, onlyWritten }: UndoPlan): string {
+  const name = `the ${isPrefix ? "prefix" : "key"} "${key.text}"`;
+  if (onlyWritten !== null)
+    return `Plan to undo the writes of revision ${onlyWritten} for ${name}:`;
+  if (onlyDeletion !== null)
+    return `Plan to undo the deletion at revision ${onlyDeletion} for ${name}:`;
+  return `Plan to bring ${name} back to revision ${revision}:`;
+}
+
 export function resultText({ revision, plan, isPrefix }: UndoPlan, result: UndoResult): string {
   const done = countOf(result.outcomes, "done");
-  const planned = countOf(plan, "recreate", "overwrite", "delete");
+  const planned = writeCountOf(plan);
   // These flags make a second undo reverse this one. It has to overwrite the keys that this one overwrote, and to delete the keys
   // that this one recreated.
   const reversalFlags = [

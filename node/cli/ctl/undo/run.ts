@@ -4,7 +4,6 @@
  * A compaction can remove the old values at any time. So the planned writes, called steps, are kept with their values in a
  * `Spool`, and the values that cannot be written are saved in a file by `Leftovers`.
  */
-import { columnsOf } from "../../../../src/base/terminal-text.ts";
 import { ClientError, CompactedError } from "../../../../src/client/client.ts";
 import { isStreamRetryable } from "../../../../src/client/retry.ts";
 import type { HistoryPoint } from "../../../../src/reports/archived-changes.ts";
@@ -20,14 +19,19 @@ import {
   type Scope,
 } from "../../../../src/reports/past-revision.ts";
 import { shownKey } from "../../../../src/reports/report.ts";
-import { isStep, type Step } from "../changes/compare.ts";
-import { countOf, isAllDone, keysText, startProgressLine, Tally } from "../changes/report.ts";
-import { type Outcome, writeSteps } from "../changes/write.ts";
+import type { Action, Step } from "../changes/compare.ts";
+import { PastPairs } from "../changes/past-pairs.ts";
+import { confirm, planSteps } from "../changes/plan.ts";
+import { type ClusterScope, openScope } from "../changes/read.ts";
+import { countOf, isAllDone, startProgressLine, Tally, writeCountOf } from "../changes/report.ts";
+import { parseRevisions, type Revisions } from "../changes/revisions.ts";
+import { Spool } from "../changes/spool.ts";
+import { type Outcome, Writer } from "../changes/write.ts";
 import { badArgs, CtlError, Exit } from "../exit.ts";
+import { keyOf } from "../past.ts";
 import type { UndoContext } from "./flags.ts";
 import { Leftovers } from "./leftovers.ts";
 import { MarkedObjectFinder } from "./marked.ts";
-import { type Decision, Planner } from "./plan.ts";
 import {
   planText,
   resultText,
@@ -35,11 +39,10 @@ import {
   type UndoPlan,
   type UndoResult,
 } from "./report.ts";
-import { Spool } from "./spool.ts";
 
 /**
  * The revision to go back to, and how it was chosen. `UndoPlan` describes each field. There are three cases:
- * - With --revision=7, or an --at of that time, only `revision` is set, to 7.
+ * - With --revision=7, an --at of that time, or --written=8, only `revision` is set, to 7.
  * - With --deletion=8, `revision` is 7 and `onlyDeletion` is 8: only the keys that revision 8 deleted come back.
  * - Without those flags, undo finds the latest deletion itself, puts it in `deletion`, and goes to the revision before it. Under
  *   a prefix, the fields from `deletions` on describe the other deletions, which the user may have meant instead.
@@ -67,30 +70,34 @@ const NO_OTHER_DELETIONS = {
 /** Resolves with the exit code. `point` is the value of --revision or --at, or null if neither is given. */
 export async function undo(
   ctl: UndoContext,
-  key: Uint8Array,
+  name: string,
   point: HistoryPoint | null,
 ): Promise<number> {
+  const written = ctl.flags.written === null ? null : parseRevisions(ctl.flags.written);
+  if (ctl.flags.written !== null && written === null)
+    throw badArgs("--written takes revisions above 1 in ascending order, such as 7 or 7-9,12");
+  const { key } = await keyOf(ctl, name, ctl.flags.prefix);
   const [client, { signal }] = [await ctl.client(), ctl.io];
   const range = ctl.flags.prefix ? { prefix: key } : key;
-  const scope = { client, range, signal, revision: await readRevision(client, range, signal) };
+  const scope = await openScope(client, range, signal);
   await using spool = new Spool();
-  const plan = await makePlan(ctl, scope, point, spool).catch((thrown: unknown) => {
+  const plan = await makePlan(ctl, scope, { point, written }, spool).catch((thrown: unknown) => {
     if (!(thrown instanceof CompactedError)) throw thrown;
     throw new CtlError(Exit.error, `the revision was compacted just now. ${ARCHIVE_ADVICE}`);
   });
   if (ctl.format === "simple") ctl.print(planText(plan));
   let result: UndoResult | null = null;
   try {
-    const { plan: keysByAction } = plan;
-    const writeCount = countOf(keysByAction, "recreate", "overwrite", "delete");
+    const writeCount = writeCountOf(plan.plan);
     if (ctl.flags["dry-run"]) {
       ctl.warn("Dry run: nothing was written.");
       return Exit.success;
     }
     if (writeCount === 0) ctl.warn("Nothing to write.");
     else {
-      await confirm(ctl, plan, writeCount);
-      await write(ctl, scope, plan, spool, (written) => (result = written));
+      if (ctl.flags.yes) refuseToGuess(plan);
+      else await confirm(ctl, planText(plan), writeCount);
+      await write(ctl, scope, plan, spool, (reached) => (result = reached));
     }
     return isComplete(plan, result) ? Exit.success : Exit.incomplete;
   } finally {
@@ -98,11 +105,20 @@ export async function undo(
   }
 }
 
+/** What --revision or --at, and --written, have named. */
+interface Choice {
+  readonly point: HistoryPoint | null;
+  readonly written: Revisions | null;
+}
+
 async function findTarget(
   scope: Scope,
-  point: HistoryPoint | null,
+  { point, written }: Choice,
   onlyDeletion: number | null,
 ): Promise<Target> {
+  const [firstWritten] = written?.[0] ?? [];
+  if (firstWritten !== undefined)
+    return { revision: firstWritten - 1, deletion: null, ...NO_OTHER_DELETIONS };
   if (onlyDeletion !== null)
     return { ...NO_OTHER_DELETIONS, revision: onlyDeletion - 1, deletion: null, onlyDeletion };
   if (point !== null) {
@@ -163,36 +179,37 @@ async function showDeletion(scope: Scope, deletion: Deletion): Promise<ShownDele
 
 async function makePlan(
   ctl: UndoContext,
-  scope: Scope,
-  point: HistoryPoint | null,
+  scope: ClusterScope,
+  choice: Choice,
   spool: Spool,
 ): Promise<UndoPlan> {
   const { flags } = ctl;
-  const target = await findTarget(scope, point, flags.deletion);
-  const planner = new Planner(scope, await readableRevision(scope, target.revision), {
+  const target = await findTarget(scope, choice, flags.deletion);
+  const past = new PastPairs(scope, await readableRevision(scope, target.revision));
+  const pairs = choice.written === null ? past.all(flags.deletion) : past.writtenAt(choice.written);
+  const rules = {
     overwrites: flags.overwrite,
     deletesNew: flags["delete-new"],
     dropsLeases: flags["drop-leases"],
     retakesLocks: flags["retake-locks"],
     skipsLeased: flags["skip-leased"],
-    deletion: flags.deletion,
-  });
-  const tally = new Tally<Decision["action"]>(flags["show-keys"]);
+  };
+  const tally = new Tally<Action>(flags["show-keys"]);
   const leased = new Tally<"recreate">(flags["show-keys"]);
   // Kubernetes would again delete the objects that come back marked for deletion, so the plan reports them.
   const marked = new MarkedObjectFinder();
-  using progress = startProgressLine(ctl.io, "Compared");
-  for await (const decision of planner.decisions()) {
-    tally.add(decision.action, decision.key);
-    progress.count();
-    if (!isStep(decision)) continue;
-    if (decision.action === "recreate" && decision.lease !== 0n)
-      leased.add("recreate", decision.key);
-    await marked.add(decision);
-    if (!flags["dry-run"]) await spool.add(decision);
+  for await (const { step, pair } of planSteps(ctl.io, pairs, rules, tally)) {
+    if (step.action === "recreate" && step.lease !== 0n) leased.add("recreate", step.key);
+    await marked.add(step, pair.wanted?.modRevision ?? 0);
+    if (!flags["dry-run"]) await spool.add(step);
   }
   const foundNoKey = Object.keys(tally.groups).length === 0;
   if (foundNoKey) {
+    if (flags.written !== null)
+      throw new CtlError(
+        Exit.error,
+        `revision ${flags.written} wrote no such key in the cluster ${scope.cluster}`,
+      );
     if (flags.deletion !== null)
       throw new CtlError(
         Exit.error,
@@ -208,38 +225,31 @@ async function makePlan(
   }
   const { range } = scope;
   return {
+    cluster: scope.cluster,
     key: shownKey("prefix" in range ? range.prefix : range),
     isPrefix: flags.prefix,
     ...target,
+    onlyWritten: flags.written,
     plan: tally.groups,
     withLiveLease: leased.groups.recreate ?? null,
     marked: await marked.report(scope),
-    cutAfter: planner.cutAfter && shownKey(planner.cutAfter),
+    cutAfter: past.cutAfter && shownKey(past.cutAfter),
   };
 }
 
-/** Asks the user to confirm the plan, unless --yes is set. Rejects if the plan is not confirmed. */
-async function confirm(ctl: UndoContext, plan: UndoPlan, count: number): Promise<void> {
-  const { flags, io } = ctl;
+/**
+ * `plan.deletion` is set if undo has picked the latest deletion itself. If an earlier deletion is at least as large, the user may
+ * have meant that one instead, so --yes is not enough.
+ */
+function refuseToGuess(plan: UndoPlan): void {
   const { deletion, deletions } = plan;
-  // `deletion` is set if undo has picked the latest deletion itself. If an earlier deletion is at least as large, the user may
-  // have meant that one instead, so --yes is not enough.
   const isEquallyLarge = (other: ShownDeletion): boolean =>
     other.revision !== deletion?.revision && other.count === deletion?.count;
   const alternative = plan.largerDeletion ?? deletions.find(isEquallyLarge);
-  if (flags.yes && deletion !== null && alternative !== undefined)
+  if (deletion !== null && alternative !== undefined)
     throw badArgs(
       `nothing was written, because an earlier deletion is at least as large as the latest one. Choose one with --deletion=${alternative.revision} or --deletion=${deletion.revision}, or go back further with --revision`,
     );
-  if (flags.yes) return;
-  if (!io.isTerminal || columnsOf(io.stdin) === null)
-    throw badArgs("nothing was written: without a terminal, confirm the plan with --yes");
-  // Show the plan on the terminal if it has not been printed there yet.
-  if (ctl.format !== "simple" || columnsOf(io.stdout) === null) io.stderr.write(planText(plan));
-  io.stderr.write(`Change ${keysText(count)}? [y/N] `);
-  const [answer = ""] = await ctl.input.words();
-  if (!/^y(es)?$/i.test(answer))
-    throw new CtlError(Exit.interrupted, "canceled: nothing was written");
 }
 
 /** Writes the planned steps. Prints the result and passes it to `onResult` even if a write fails and this function rejects. */
@@ -269,10 +279,10 @@ async function write(
       const doesNotFit = outcome === "tooLarge" || outcome === "noSpace";
       if (!doesNotFit) stepsToSave.delete(key);
     };
-    const options = { client, signal, onOutcome, dropsLeases: ctl.flags["drop-leases"] };
+    const writer = new Writer({ client, signal, onOutcome, dropsLeases: ctl.flags["drop-leases"] });
     // After a failure, nothing more is written, but the loop goes on to save the remaining values.
     if (failures.length === 0)
-      await writeSteps(options, steps).catch((thrown: unknown) => failures.push(thrown));
+      await writer.write(steps).catch((thrown: unknown) => failures.push(thrown));
     await leftovers.add([...stepsToSave.values()]);
   }
   progress[Symbol.dispose]();
@@ -285,8 +295,10 @@ async function write(
   if (failures.length > 0) throw failures[0];
 }
 
-function repeatText({ revision, onlyDeletion }: UndoPlan): string {
-  const flag = onlyDeletion === null ? `--revision=${revision}` : `--deletion=${onlyDeletion}`;
+function repeatText({ revision, onlyDeletion, onlyWritten }: UndoPlan): string {
+  let flag = `--revision=${revision}`;
+  if (onlyDeletion !== null) flag = `--deletion=${onlyDeletion}`;
+  if (onlyWritten !== null) flag = `--written=${onlyWritten}`;
   return `run undo again with ${flag}, which skips the keys that are back.`;
 }
 
@@ -309,8 +321,9 @@ function isComplete(
   { plan: keysByAction, isPrefix, cutAfter, deletion, onlyDeletion }: UndoPlan,
   result: UndoResult | null,
 ): boolean {
-  const keptNewCount = isPrefix ? 0 : countOf(keysByAction, "keepNew");
-  const skippedCount = countOf(keysByAction, "keepChanged", "leaseEnded") + keptNewCount;
+  const keptNewCount = isPrefix ? 0 : countOf(keysByAction, "keepNew", "keepLeased");
+  const skippedCount =
+    countOf(keysByAction, "keepChanged", "changedSince", "leaseEnded") + keptNewCount;
   // The keys of locks are skipped without --retake-locks. If a deletion had such keys and there was nothing else to write (so
   // `result` is null), the user must have meant a different deletion.
   const undoesDeletion = (deletion ?? onlyDeletion) !== null;

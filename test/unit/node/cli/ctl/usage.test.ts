@@ -28,6 +28,9 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   undo: "k --dry-run",
   compaction: "1",
   watch: "k --rev=1",
+  export: "k",
+  diff: "k --revision=1",
+  apply: "k FOLDER/keys.json --dry-run",
   load: "FOLDER/keys.jsonl",
   lock: "door",
   elect: "chair me",
@@ -73,6 +76,7 @@ describe("quorate ctl with a member", () => {
 
   before(async () => {
     writeFileSync(join(folder.path, "keys.jsonl"), '{"key":"a","value":"b"}\n');
+    writeFileSync(join(folder.path, "keys.json"), '{"keys":{"k":"v"},"prefix":"k"}');
     cluster = await Cluster.start({ product: "quorate", members: 1, flags: STABLE });
   });
   after(async () => {

@@ -7,8 +7,8 @@ import { type FileHandle, open, unlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { deserialize, serialize } from "node:v8";
-import type { Step } from "../changes/compare.ts";
-import { Batch } from "../changes/write.ts";
+import type { Step } from "./compare.ts";
+import { Batch } from "./write.ts";
 import { CtlError, Exit, messageOf } from "../exit.ts";
 
 const MEMORY_BYTES_MAX = 32 * 1024 * 1024;
