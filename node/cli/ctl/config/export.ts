@@ -100,11 +100,7 @@ async function collect(pages: Pages): Promise<Entry[]> {
 }
 
 /** Writes to standard output, or to a file that gets its name once it is complete. Returns the number of bytes. */
-async function writeText(
-  ctl: Ctl,
-  target: string,
-  parts: AsyncIterable<string>,
-): Promise<number> {
+async function writeText(ctl: Ctl, target: string, parts: AsyncIterable<string>): Promise<number> {
   const { stdout, signal } = ctl.io;
   const writeAll = async (write: (part: Buffer) => Promise<unknown>): Promise<number> => {
     let bytes = 0;
