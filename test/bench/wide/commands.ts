@@ -46,6 +46,9 @@ const READS: readonly Row[] = [
   command("ctl usage --wait", { prints: /\/data\//, ...READ_ALL }),
   command("ctl doctor", HASH),
   command(`ctl history ${VERSIONED.key}`, { prints: /\S/, ...ASK }),
+  command(`ctl history ${ALL} --prefix`, { prints: /revision/, ...READ_TENTH }),
+  command(`ctl export ${ALL} -w json`, { printsAll: true, ...READ_ALL }),
+  command(`ctl diff ${TENTH} $exported`, READ_TENTH),
   command("ctl locks", ASK),
   command("ctl follow check", ASK),
 ];
@@ -80,6 +83,11 @@ const CHANGES: readonly Row[] = [
   command("ctl compaction $rewritten --physical --command-timeout=2m", { changesData: true }),
   command("ctl defrag --command-timeout=2m", { changesData: true }),
   command("ctl load $deleted", { changesData: true, ...READ_TENTH }),
+  command(`ctl apply ${TENTH} $exported --yes --batches`, {
+    given: ["exported", "deleted"],
+    changesData: true,
+    ...READ_TENTH,
+  }),
   command(`ctl undo ${TENTH} --prefix --deletion=$revision --yes`, {
     given: "deleted",
     changesData: true,

@@ -143,6 +143,12 @@ export const FIXTURES = {
   },
   /** The revision of a tenth of the keys, which were just written again. */
   rewritten: (scene) => scene.write(TENTH),
+  /** A document with a tenth of the keys. */
+  async exported(scene) {
+    const path = file(scene);
+    await ctl(scene, scene.cluster.endpoints, `export ${TENTH} ${path} --format=json`);
+    return path;
+  },
   /** A tenth of the keys was just deleted. The result is a file from which they can be loaded. */
   async deleted(scene) {
     await scene.write(TENTH);
