@@ -74,9 +74,10 @@ function buildMethod(
     };
   if (row.writes !== undefined) {
     const guard = new Guard(contexts.kv, accessOf(rpc), spec.decodeRequest, row);
+    const handler = serveWrite(row.writes);
     return {
       kind: "unary",
-      handle: (call, message) => serveWrite(contexts.kv, guard, row.writes, call, message),
+      handle: (call, message) => guard.authorize(call, message, handler),
       onCancel: null,
       awaitsOthers: false,
     };

@@ -49,66 +49,58 @@ export interface ClientEntry {
   /** Lower 48 bits of the request ID. */
   readonly sequence: number;
   readonly data: Uint8Array;
-  /** The decoded request, for a write of keys. Valid only during `OnAdmitted`. */
+  /** The decoded request, for a write of keys. Valid only during `onAdmitted`. */
   readonly write: Write | null;
 }
 
-type OnAdmitted = (entry: ClientEntry) => void;
+type OnWriteAdmitted = (context: KvContext, call: UnaryCall, entry: ClientEntry) => void;
 
 /** Calls `onAdmitted`, or ends the call. */
 export function admitWrite(
   context: KvContext,
   call: UnaryCall,
   request: WriteRequest,
-  onAdmitted: OnAdmitted,
+  onAdmitted: OnWriteAdmitted,
 ): void {
   const { replica, prefixLimits, quota } = context;
-  const { write } = request;
+  const { write, message, principal } = request;
   const tooLarge = write.kind === "txn" ? keptValuesError(replica, write) : null;
   if (tooLarge !== null) return failWith(call, tooLarge);
   const bytes = writtenBytes(write);
-  if (bytes > 0 && quota.errorFor(bytes) !== null) return rejectForSpace(context, call, request);
+  const noSpace = bytes > 0 ? quota.errorFor(bytes) : null;
+  if (noSpace !== null) return rejectForSpace(context, call, request, noSpace);
   const isCertain =
     !prefixLimits.mayReject(write) && followingError(replica, CommandField[write.kind]) === null;
   if (isCertain) return acceptWrite(context, call, request, onAdmitted);
-  admitAfterCatchUp(context, call, copyOf(request), onAdmitted).catch((error: unknown) =>
-    failWith(call, error),
-  );
-}
-
-async function admitAfterCatchUp(
-  context: KvContext,
-  call: UnaryCall,
-  request: WriteRequest,
-  onAdmitted: OnAdmitted,
-): Promise<void> {
-  const { replica, prefixLimits } = context;
-  await linearize(replica);
-  if (await prefixLimits.rejects(request.write)) return rejectForSpace(context, call, request);
-  const error = followingError(replica, CommandField[request.write.kind]);
-  if (error === null) acceptWrite(context, call, request, onAdmitted);
-  else fail(call, error);
+  afterCatchUp(replica, call, message, async (copy) => {
+    const kept = { write: decodeWrite(write.kind, copy), message: copy, principal };
+    if (await prefixLimits.rejects(kept.write))
+      rejectForSpace(context, call, kept, API_ERRORS.noSpace);
+    else acceptWrite(context, call, kept, onAdmitted);
+  });
 }
 
 function acceptWrite(
-  { replica, observers }: KvContext,
+  context: KvContext,
   call: UnaryCall,
   { write, message, principal }: WriteRequest,
-  onAdmitted: OnAdmitted,
+  onAdmitted: OnWriteAdmitted,
 ): void {
-  const entry = encodeEntry(replica, CommandField[write.kind], message, principal, write);
-  if (entry === null) return fail(call, API_ERRORS.requestTooLarge);
-  observers.emit("writeAdmitted", call, write, principal?.user);
-  onAdmitted(entry);
+  const field = CommandField[write.kind];
+  const entry = entryFor(context.replica, call, field, message, principal, write);
+  if (entry === null) return;
+  context.observers.emit("writeAdmitted", call, write, principal?.user);
+  onAdmitted(context, call, entry);
 }
 
 function rejectForSpace(
   { observers }: KvContext,
   call: UnaryCall,
   { write, principal }: WriteRequest,
+  error: ApiError,
 ): void {
   observers.emit("writeOutOfSpace", call, write, principal?.user);
-  fail(call, API_ERRORS.noSpace);
+  fail(call, error);
 }
 
 /** Like `admitWrite`, for a command that writes no keys. `body` is its encoded request. */
@@ -118,11 +110,11 @@ export function admitCommand(
   field: CommandField,
   body: Uint8Array,
   user: Origin | null,
-  onAdmitted: OnAdmitted,
+  onAdmitted: (entry: ClientEntry) => void,
 ): void {
   const accept = (request: Uint8Array): void => {
-    const entry = encodeEntry(replica, field, request, user, null);
-    if (entry === null) return fail(call, API_ERRORS.requestTooLarge);
+    const entry = entryFor(replica, call, field, request, user, null);
+    if (entry === null) return;
     try {
       // An entry that cannot be decoded would crash every member, and again at each start. Writes of keys are decoded already.
       decodeCommand(entry.data);
@@ -131,29 +123,41 @@ export function admitCommand(
     }
     onAdmitted(entry);
   };
-  if (followingError(replica, field) === null) return accept(body);
-  const copy = copyBytes(body);
-  linearize(replica).then(
-    () => {
-      const error = followingError(replica, field);
-      if (error === null) accept(copy);
-      else fail(call, error);
-    },
-    (error: unknown) => failWith(call, error),
-  );
+  if (followingError(replica, field) === null) accept(body);
+  else afterCatchUp(replica, call, body, accept);
 }
 
-/** Returns null if the entry exceeds --max-request-bytes. */
-function encodeEntry(
-  { config, requestIds }: Replica,
+/** Calls `decide` with a copy of the borrowed `body`, once this member has applied all committed entries. */
+function afterCatchUp(
+  replica: Replica,
+  call: UnaryCall,
+  body: Uint8Array,
+  decide: (body: Uint8Array) => void | Promise<void>,
+): void {
+  const copy = copyBytes(body);
+  linearize(replica)
+    .then(() => decide(copy))
+    .catch((error: unknown) => failWith(call, error));
+}
+
+/** Encodes the entry. Ends the call and returns null if this cluster follows another one, or at --max-request-bytes. */
+function entryFor(
+  replica: Replica,
+  call: UnaryCall,
   field: CommandField,
   body: Uint8Array,
   user: Origin | null,
   write: Write | null,
 ): ClientEntry | null {
-  const sequence = requestIds.next();
-  const data = encodeCommand(requestIds.prefix, sequence, field, body, user);
-  return data.length > config.maxRequestBytes ? null : { sequence, data, write };
+  const { config, requestIds } = replica;
+  const error = followingError(replica, field);
+  if (error === null) {
+    const sequence = requestIds.next();
+    const data = encodeCommand(requestIds.prefix, sequence, field, body, user);
+    if (data.length <= config.maxRequestBytes) return { sequence, data, write };
+  }
+  fail(call, error ?? API_ERRORS.requestTooLarge);
+  return null;
 }
 
 /** Returns the error for a command that a cluster rejects while it follows another one, or null. */
@@ -189,11 +193,6 @@ function branchBytes(ops: readonly RequestOp[]): number {
   let bytes = 0;
   for (const { request } of ops) bytes += writtenBytes(request);
   return bytes;
-}
-
-function copyOf({ write: { kind }, message, principal }: WriteRequest): WriteRequest {
-  const copy = copyBytes(message);
-  return { write: decodeWrite(kind, copy), message: copy, principal };
 }
 
 function decodeWrite(kind: Write["kind"], message: Uint8Array): Write {

@@ -13,23 +13,24 @@ import { keysCostOf, keptBytesOf } from "../../../replica/consensus/write-cost.t
 import type { ClientEntry } from "./admit.ts";
 
 /** Ends a call with the reply of its applied entry. It is not called for replies that are errors. */
-export type Answer = (replica: Replica, call: UnaryCall, reply: Reply) => void;
+export type Answer<Context = Replica> = (context: Context, call: UnaryCall, reply: Reply) => void;
 
 /**
- * Queues the entry until its client has a turn (`proposals.ts`). The Raft loop then proposes it, and calls `answer` once it is
- * applied. If that fails, the call ends with an error that etcd's clients know.
+ * Queues the entry until its client has a turn (`proposals.ts`). The Raft loop then proposes it, and calls `answer` with
+ * `context` once it is applied. If that fails, the call ends with an error that etcd's clients know.
  */
-export function proposeInTurn(
+export function proposeInTurn<Context>(
   replica: Replica,
   call: UnaryCall,
   entry: ClientEntry,
-  answer: Answer,
+  answer: Answer<Context>,
+  context: Context,
 ): void {
-  replica.loop.propose(new ProposalCall(replica, call, entry, answer));
+  replica.loop.propose(new ProposalCall(replica, call, entry, answer, context));
 }
 
 /** A client's write that waits for its entry. It is also the call's trace, which describes the write and where its time went. */
-class ProposalCall implements Proposal, Trace {
+class ProposalCall<Context> implements Proposal, Trace {
   readonly sequence: number;
   readonly kind = EntryKind.normal;
   readonly data: Uint8Array;
@@ -42,13 +43,19 @@ class ProposalCall implements Proposal, Trace {
   readonly keysCost: number;
   readonly keptBytes: number;
   readonly caller: UnaryCall;
-  readonly #replica: Replica;
-  readonly #answer: Answer;
+  readonly #answer: Answer<Context>;
+  readonly #context: Context;
 
-  constructor(replica: Replica, call: UnaryCall, entry: ClientEntry, answer: Answer) {
-    this.#replica = replica;
+  constructor(
+    replica: Replica,
+    call: UnaryCall,
+    entry: ClientEntry,
+    answer: Answer<Context>,
+    context: Context,
+  ) {
     this.caller = call;
     this.#answer = answer;
+    this.#context = context;
     this.sequence = entry.sequence;
     this.data = entry.data;
     this.keysCost = keysCostOf(replica.machine, entry.write);
@@ -63,7 +70,7 @@ class ProposalCall implements Proposal, Trace {
   onReply(reply: Reply): void {
     if (reply.kind === "error") return fail(this.caller, reply.error);
     this.caller.isApplied = true;
-    this.#answer(this.#replica, this.caller, reply);
+    this.#answer(this.#context, this.caller, reply);
   }
 
   onFailure(failure: ProposalFailure): void {

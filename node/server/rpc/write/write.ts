@@ -2,16 +2,16 @@
 import type { UnaryCall } from "../../../../src/grpc/service.ts";
 import type { CommandField, Origin } from "../../../../src/state-machine/command.ts";
 import type { Replica } from "../../../replica/consensus/replica.ts";
-import type { Guard } from "../access/authorize.ts";
 import type { KvContext } from "../context.ts";
-import { admitCommand, admitWrite } from "./admit.ts";
+import { admitCommand, admitWrite, type ClientEntry } from "./admit.ts";
 import { answerWrite } from "./answer.ts";
 import { type Answer, proposeInTurn } from "./proposal.ts";
-import type { DecodeWrite } from "../row.ts";
+import type { DecodeWrite, Unary } from "../row.ts";
 
 /**
- * Serves a put, a delete, or a transaction. Each step either passes the write on or ends the call, and each limit belongs to one:
- * 1. Authorize: the caller's permissions.
+ * Returns the handler of a put, a delete, or a transaction. Each step either passes the write on or ends the call, and each limit
+ * belongs to one:
+ * 1. Authorize: the caller's permissions, which the method's `Guard` checks before it calls the handler.
  * 2. Admit: the size of the request, the space that it needs, and whether this cluster takes writes.
  * 3. Wait for a turn: how much the log and the store can take at a time, and each client's share of that.
  * 4. Propose: the Raft loop puts the entry into the log.
@@ -19,22 +19,15 @@ import type { DecodeWrite } from "../row.ts";
  *
  * Nearly all writes pass the first two steps at once. The steps take callbacks, because a promise would delay each write.
  */
-export function serveWrite(
-  context: KvContext,
-  guard: Guard<KvContext, unknown>,
-  decode: DecodeWrite,
-  call: UnaryCall,
-  received: Uint8Array,
-): void {
-  guard.authorize(call, received, (_context, _call, message, principal) => {
+export function serveWrite(decode: DecodeWrite): Unary<KvContext> {
+  return (context, call, message, principal) => {
     const write = decode(context, call, message, principal);
-    if (write === null) return;
-    admitWrite(context, call, { write, message, principal }, (entry) =>
-      proposeInTurn(context.replica, call, entry, (_replica, _call, reply) =>
-        answerWrite(context, call, reply),
-      ),
-    );
-  });
+    if (write !== null) admitWrite(context, call, { write, message, principal }, proposeWrite);
+  };
+}
+
+function proposeWrite(context: KvContext, call: UnaryCall, entry: ClientEntry): void {
+  proposeInTurn(context.replica, call, entry, answerWrite, context);
 }
 
 /**
@@ -50,6 +43,6 @@ export function proposeCall(
   user: Origin | null,
 ): void {
   admitCommand(replica, call, field, body, user, (entry) =>
-    proposeInTurn(replica, call, entry, answer),
+    proposeInTurn(replica, call, entry, answer, replica),
   );
 }

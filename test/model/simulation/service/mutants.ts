@@ -129,8 +129,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a member that lags refuses writes after its cluster was promoted": {
     file: "node/server/rpc/write/admit.ts",
-    find: "await linearize(replica);",
-    replace: "",
+    find: " && followingError(replica, CommandField[write.kind]) === null;",
+    replace: ";",
     claim: "one of two clusters takes writes",
     needs: ["standby"],
   },
@@ -198,8 +198,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a member that lags refuses leases after its cluster was promoted": {
     file: "node/server/rpc/write/admit.ts",
-    find: "linearize(replica).then(\n    () => {",
-    replace: "Promise.resolve().then(\n    () => {",
+    find: "else afterCatchUp(replica, call, body, accept);",
+    replace: "else accept(body);",
     claim: "one of two clusters takes writes",
     needs: ["standby"],
   },

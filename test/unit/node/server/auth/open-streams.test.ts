@@ -294,11 +294,6 @@ describe("a long-running stream", () => {
 });
 
 describe("a call that was authenticated before users or roles changed", () => {
-  /** Serves a write whose caller has passed the guard as `who`. */
-  const written = (decode) => (context, call, message, who) => {
-    const guard = { authorize: (_call, _message, run) => run(context, call, message, who) };
-    serveWrite(context, guard as never, decode, call, message);
-  };
   const key = Buffer.from("right/1");
   const point = rangeRequest({ key });
   const txn = txnRequest({
@@ -312,9 +307,13 @@ describe("a call that was authenticated before users or roles changed", () => {
   ];
   const calls = [
     call("range", kv.range, encodeRangeRequest(point)),
-    call("put", written(kv.put), encodePutRequest(putRequest({ key }))),
-    call("delete", written(kv.deleteRange), encodeDeleteRangeRequest(deleteRangeRequest({ key }))),
-    call("txn", written(kv.txn), encodeTxnRequest(txn)),
+    call("put", serveWrite(kv.put), encodePutRequest(putRequest({ key }))),
+    call(
+      "delete",
+      serveWrite(kv.deleteRange),
+      encodeDeleteRangeRequest(deleteRangeRequest({ key })),
+    ),
+    call("txn", serveWrite(kv.txn), encodeTxnRequest(txn)),
     call("members", cluster.memberList, encodeMemberListRequest({ linearizable: true })),
     call(
       "lease",
