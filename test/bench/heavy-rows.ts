@@ -13,6 +13,7 @@ const PLAIN_LOADS: Readonly<Record<string, string>> = {
   gets: "5,000 callers get 100 bytes",
   import: "256 callers import values of 500 KB",
   puts: "5,000 callers put 100 bytes",
+  "txn-puts": "256 callers put 128 values of 100 bytes in each transaction",
   "one-member": "5,000 callers put and 32 list 4 MB, all at one member",
   "slow-readers": "24 callers list 16 MB at 1 MB/s each, all at one member",
   "slow-uploads": "60 callers put 1 MB as JSON at 100 kB/s each, all at one member",

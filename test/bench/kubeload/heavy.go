@@ -77,8 +77,9 @@ var heavyLoads = map[string]func() heavyLoad{
 		fillHeavy(1, 100)
 		return repeatOp(5_000, clientv3.OpGet(heavyKey(0)))
 	},
-	"import": func() heavyLoad { return repeatPuts(256, 1_000_000, 500_000) },
-	"puts":   func() heavyLoad { return repeatPuts(5_000, 100_000, 100) },
+	"import":   func() heavyLoad { return repeatPuts(256, 1_000_000, 500_000) },
+	"puts":     func() heavyLoad { return repeatPuts(5_000, 100_000, 100) },
+	"txn-puts": func() heavyLoad { return repeatCalls(256, putInTxn) },
 	"one-member": func() heavyLoad {
 		fillHeavy(1_000, 4_000)
 		lister := heavyClients[0]
@@ -239,6 +240,17 @@ func repeatPuts(callers, keys, valueBytes int, options ...clientv3.OpOption) hea
 		_, err := heavyClient(i).Put(ctx, heavyKey(i%scaled(keys)), heavyValue(i, valueBytes), options...)
 		return err
 	})
+}
+
+// putInTxn writes as many keys as a transaction may have by default.
+func putInTxn(ctx context.Context, i int) error {
+	puts := make([]clientv3.Op, 128)
+	for at := range puts {
+		number := i*len(puts) + at
+		puts[at] = clientv3.OpPut(heavyKey(number%max(len(puts), scaled(100_000))), heavyValue(number, 100))
+	}
+	_, err := heavyClient(i).Txn(ctx).Then(puts...).Commit()
+	return err
 }
 
 func getOnNewConnection(ctx context.Context, i int) error {
