@@ -12,12 +12,14 @@
 const SLOTS_MIN = 16;
 /** A map that becomes empty shrinks if it has more slots than this. */
 const SLOTS_KEPT_MAX = 1024;
+/** 2^32 divided by the golden ratio. */
+const GOLDEN_RATIO = 0x9e3779b9;
 
 export class NumberMap<Value extends object> {
   /**
    * The table, as two parallel arrays whose length is a power of two. A slot is empty if its value is null. A key belongs in its
-   * home slot, which is the key modulo that length (`key & mask`). If that is taken, the key goes into the next empty slot
-   * (linear probing). So a lookup can stop at the first empty slot.
+   * home slot (`homeOf`). If that is taken, the key goes into the next empty slot (linear probing). So a lookup can stop at the
+   * first empty slot.
    */
   #keys: Float64Array = new Float64Array(SLOTS_MIN);
   #values: (Value | null)[] = Array.from<null>({ length: SLOTS_MIN }).fill(null);
@@ -59,11 +61,15 @@ export class NumberMap<Value extends object> {
     return true;
   }
 
-  /** The entries in the order of their keys, without those that are added or deleted during the iteration. */
-  *entries(): Generator<readonly [number, Value], void> {
+  /**
+   * The entries in the order of their keys, without those that are added or deleted during the iteration. `isWanted` selects them
+   * before the iteration begins, so that the others need not be sorted.
+   */
+  *entries(isWanted?: (value: Value) => boolean): Generator<readonly [number, Value], void> {
     const keys: number[] = [];
-    for (const [slot, value] of this.#values.entries())
-      if (value !== null) keys.push(this.#keys[slot] as number);
+    this.#values.forEach((value, slot) => {
+      if (value !== null && isWanted?.(value) !== false) keys.push(this.#keys[slot] as number);
+    });
     for (const key of keys.toSorted((a, b) => a - b)) {
       const value = this.get(key);
       if (value !== undefined) yield [key, value];
@@ -71,15 +77,15 @@ export class NumberMap<Value extends object> {
   }
 
   /** The values of `entries`. */
-  *values(): Generator<Value, void> {
-    for (const [, value] of this.entries()) yield value;
+  *values(isWanted?: (value: Value) => boolean): Generator<Value, void> {
+    for (const [, value] of this.entries(isWanted)) yield value;
   }
 
   /** The slot of `key`, or the free one in which it would be. */
   #slotOf(key: number): number {
     const values = this.#values;
     const mask = values.length - 1;
-    let slot = key & mask;
+    let slot = homeOf(key, mask);
     while (values[slot] !== null && this.#keys[slot] !== key) slot = (slot + 1) & mask;
     return slot;
   }
@@ -92,7 +98,7 @@ export class NumberMap<Value extends object> {
     let free = hole;
     for (let slot = (hole + 1) & mask; values[slot] !== null; slot = (slot + 1) & mask) {
       const key = keys[slot] as number;
-      const home = key & mask;
+      const home = homeOf(key, mask);
       // An entry stays if its home lies after the free slot, because its lookup never passes that slot. Both distances are
       // measured back from `slot`, and wrap around the end of the table.
       if (((slot - home) & mask) < ((slot - free) & mask)) continue;
@@ -117,4 +123,12 @@ export class NumberMap<Value extends object> {
       this.#values[slot] = value;
     }
   }
+}
+
+/**
+ * Spreads consecutive keys evenly over the table (Fibonacci hashing). In neighboring slots, they would form one long run, which
+ * each deletion would have to search to its end.
+ */
+function homeOf(key: number, mask: number): number {
+  return Math.imul(key, GOLDEN_RATIO) >>> Math.clz32(mask);
 }

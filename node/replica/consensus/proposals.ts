@@ -415,13 +415,14 @@ export class Proposals {
     this.#wasWindowFull = false;
     const hasRecentProgress = !noLeader && this.#progressAtMs + this.#timeoutMs > now;
     const failedBefore = this.failedCount;
-    for (const waiting of this.#waiting.values()) {
-      const { proposal } = waiting;
+    const hasExpired = ({ proposal, deadline }: Waiting): boolean => {
       const isHeld = proposal.sentAtMs < 0;
-      const isLate = waiting.deadline <= now && !(isHeld && hasRecentProgress);
+      const isLate = deadline <= now && !(isHeld && hasRecentProgress);
       const isDropped = isHeld && proposal.mayWait === true && proposal.isAbandoned === true;
-      if (isLate || isDropped) this.#fail(waiting, noLeader ? "timedOutNoLeader" : "timedOut");
-    }
+      return isLate || isDropped;
+    };
+    for (const waiting of this.#waiting.values(hasExpired))
+      this.#fail(waiting, noLeader ? "timedOutNoLeader" : "timedOut");
     if (this.failedCount === failedBefore) return;
     this.#queueArrived(0);
     this.#turns.remove((waiting) => !this.#isStillWaiting(waiting));

@@ -6,10 +6,11 @@ import * as fc from "fast-check";
 import { NumberMap } from "../../../../src/base/number-map.ts";
 import { runs } from "../../../support/runs.ts";
 
-/** Few different keys, many of which want the same slot, and large ones as request numbers are. */
+/** Few different keys, and large ones as request numbers are. Keys with the same lower 32 bits want the same slot. */
 const key = fc.oneof(
   fc.nat(40),
   fc.nat(20).map((at) => at * 16),
+  fc.nat(20).map((at) => at * 2 ** 32),
   fc.nat(5).map((at) => 2 ** 47 + at),
 );
 
@@ -33,6 +34,11 @@ it("NumberMap has the entries of a Map, in the order of their keys", async () =>
       }
       const ordered = [...model].toSorted(([a], [b]) => a - b);
       assert.deepEqual([...tested.entries()], ordered);
+      const isEven = ({ at }: { readonly at: number }): boolean => at % 2 === 0;
+      assert.deepEqual(
+        [...tested.values(isEven)],
+        ordered.map(([, value]) => value).filter(isEven),
+      );
     }),
     { numRuns: runs(300) },
   );
