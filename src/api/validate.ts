@@ -113,15 +113,15 @@ function hasNested({ success, failure }: TxnRequest): boolean {
 
 /** Whether a list without nested Txns writes a key twice. Only a put can collide, with another put or with a deletion. */
 function hasFlatDuplicate(ops: readonly RequestOp[]): boolean {
-  let puts = 0;
-  let deletes = 0;
+  // Most Txns cannot have a collision, and this spares them all allocations.
+  if (ops.length < 2) return false;
+  const puts: Key[] = [];
   for (const { request } of ops) {
-    if (request?.kind === "requestPut") puts++;
-    else if (request?.kind === "requestDeleteRange") deletes++;
+    if (request?.kind === "requestPut") puts.push(toKey(request.value.key));
+    else if (request?.kind === "requestDeleteRange") return collectWrites(ops) === null;
   }
-  // Most Txns cannot have a collision, and this spares them the allocations of `collectWrites`.
-  if (puts === 0 || puts + deletes < 2) return false;
-  return collectWrites(ops) === null;
+  // Sorting is faster than a `Set`, which makes V8 copy each key into its table of strings.
+  return puts.toSorted().some((key, at, sorted) => at > 0 && key === sorted[at - 1]);
 }
 
 interface Writes {

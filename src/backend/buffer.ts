@@ -58,6 +58,13 @@ interface Contribution {
   readonly size: number;
 }
 
+/** `payload` is `value` without its CRC. */
+interface RecordParts {
+  readonly recordKey: Buffer;
+  readonly value: Buffer;
+  readonly payload: Buffer;
+}
+
 /** Buffered records are allocated from slabs of this size. */
 const SLAB_BYTES = 256 * 1024;
 /** The objects that describe a write until it is committed, here and in `src/mvcc`. */
@@ -76,7 +83,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   readonly #closedBatches: PendingBatch[] = [];
   #filling = new PendingBatch();
   /** The record between `beginPut` and `finishPut`. */
-  #putInProgress: { readonly record: Buffer; readonly keyBytes: number } | null = null;
+  #putInProgress: RecordParts | null = null;
   /** Whether `#filling` holds a change that was made after the last seal. */
   #hasUnsealedWrites = false;
   #committing = false;
@@ -226,23 +233,23 @@ export class BackendBuffer implements BucketWriter, BucketReader {
    */
   beginPut(bucket: Bucket, key: Uint8Array, payloadBytes: number): Buffer {
     assert(this.#putInProgress === null, "one put at a time");
-    const keyBytes = 1 + key.length;
-    const record = this.#slabs.take(keyBytes + payloadBytes + CRC_BYTES);
-    record[0] = bucket;
-    record.set(key, 1);
-    this.#putInProgress = { record, keyBytes };
-    return record.subarray(keyBytes, keyBytes + payloadBytes);
+    const recordKey = this.#slabs.take(1 + key.length);
+    recordKey[0] = bucket;
+    recordKey.set(key, 1);
+    const value = this.#slabs.take(payloadBytes + CRC_BYTES);
+    const payload = value.subarray(0, payloadBytes);
+    this.#putInProgress = { recordKey, value, payload };
+    return payload;
   }
 
   /** The second step of a `put`, after the caller has written the payload. */
   finishPut(): void {
-    const { record, keyBytes } = assertDefined(this.#putInProgress, "a put was begun");
+    const { recordKey, value, payload } = assertDefined(this.#putInProgress, "a put was begun");
     this.#putInProgress = null;
-    const bucket = record[0] as Bucket;
-    const size = record.length;
-    const crc = crc32(record.subarray(0, size - CRC_BYTES));
-    record.writeUInt32LE(crc, size - CRC_BYTES);
-    const recordKey = record.subarray(0, keyBytes);
+    const bucket = recordKey[0] as Bucket;
+    const size = recordKey.length + value.length;
+    const crc = crc32(payload, crcOfKey(recordKey));
+    value.writeUInt32LE(crc, payload.length);
     const keyHash = hashRecordKey(recordKey);
     const totals = totalsOf(this.#totals, bucket);
     verify(
@@ -256,7 +263,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
       this.#loadedBuckets.get(bucket)?.set(toKey(recordKey), { crc, size });
     }
     totals.apply(1, keyHash, crc, size);
-    this.#filling.put(recordKey, record.subarray(keyBytes));
+    this.#filling.put(recordKey, value);
     this.#pendingBytes += size;
     this.#recordsPut++;
     this.#hasUnsealedWrites = true;

@@ -175,6 +175,8 @@ export class Lessor {
   /** Null for the keys in `#detached`. */
   readonly #leaseOfKey = new Map<Key, Lease | null>();
   readonly #detached = new LateDeletes(this.#leaseOfKey);
+  /** Encloses all keys that were ever attached; null before the first. */
+  #attachedSpan: { lowest: Key; highest: Key } | null = null;
   #primary = false;
   /** Deadlines of leases whose revoke is not proposed yet; empty unless this member leads. See also `#promotion`. */
   readonly #expiries = new Heap<Lease>();
@@ -321,11 +323,14 @@ export class Lessor {
     else old?.detach(key);
     lease.attach(key);
     this.#leaseOfKey.set(key, lease);
+    const span = (this.#attachedSpan ??= { lowest: key, highest: key });
+    if (key < span.lowest) span.lowest = key;
+    else if (key > span.highest) span.highest = key;
   }
 
   detach(key: Key): void {
-    const lease = this.#leaseOfKey.get(key);
-    if (lease === undefined || lease === null) return;
+    const lease = this.#findLeaseOf(key);
+    if (lease === null) return;
     lease.detach(key);
     this.#leaseOfKey.set(key, null);
     this.#detached.add(key);
@@ -333,7 +338,17 @@ export class Lessor {
 
   /** The lease to which `key` is attached; 0 for none. */
   leaseOf(key: Key): bigint {
-    return this.#leaseOfKey.get(key)?.id ?? NO_LEASE;
+    return this.#findLeaseOf(key)?.id ?? NO_LEASE;
+  }
+
+  /**
+   * Each write asks this, and keys with leases tend to share a few prefixes. Their span spares most other keys the map, whose
+   * lookup makes V8 copy the key into its table of strings, where only a full collection frees it.
+   */
+  #findLeaseOf(key: Key): Lease | null {
+    const span = this.#attachedSpan;
+    if (span === null || key < span.lowest || key > span.highest) return null;
+    return this.#leaseOfKey.get(key) ?? null;
   }
 
   /** Keys of the lease in key order; undefined if the lease does not exist. */

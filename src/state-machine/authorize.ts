@@ -5,7 +5,7 @@
  * The check runs before a request is proposed or read, and again when its entry is applied.
  */
 import type { Auth, AuthErrorName } from "../auth/auth.ts";
-import { singleKey, toInterval, type Coverage, type Grants } from "../auth/permission.ts";
+import { toInterval, type Coverage, type Grants } from "../auth/permission.ts";
 import { API_ERRORS, type ApiError } from "../api/api-errors.ts";
 import type { CommandKind } from "../api/gen/command.ts";
 import type {
@@ -17,7 +17,7 @@ import type {
   TxnRequest,
 } from "../api/gen/kv.ts";
 import { AlarmAction } from "../api/gen/maintenance.ts";
-import { EMPTY } from "../base/bytes.ts";
+import { EMPTY, toKey } from "../base/bytes.ts";
 import { NO_LEASE, type Lessor } from "../lease/lessor.ts";
 import type { Rules } from "./versions.ts";
 
@@ -232,10 +232,11 @@ export class Authorizer {
    * of etcd 3.7 check only its start key. The rules of 3.6 reject the request, as stored entries of that version expect.
    */
   #covers(coverage: Coverage, { key, rangeEnd }: KeyRange): boolean {
+    if (rangeEnd.length === 0) return coverage.has(toKey(key));
     const interval = toInterval(key, rangeEnd);
     const isNonEmpty = interval.end === null || interval.from < interval.end;
     if (isNonEmpty) return coverage.covers(interval);
-    return this.#rules.uses37Rules && coverage.covers(singleKey(interval.from));
+    return this.#rules.uses37Rules && coverage.has(interval.from);
   }
 }
 

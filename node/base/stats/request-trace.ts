@@ -99,8 +99,11 @@ export function readPhases(times: ReadTimes | null, startMs: number, endMs: numb
 export function longestPhase(phases: Phases): Phase {
   let longest: Phase = "handle";
   let longestMs = -1;
-  for (const [phase, ms] of Object.entries(phases)) {
-    if (ms > longestMs) [longest, longestMs] = [phase as Phase, ms];
+  for (const phase of Object.keys(phases) as Phase[]) {
+    const ms = phases[phase] ?? 0;
+    if (ms <= longestMs) continue;
+    longest = phase;
+    longestMs = ms;
   }
   return longest;
 }
