@@ -21,7 +21,7 @@
  * ```
  */
 import type { BackendIterator, BackendRow } from "../backend/backend.ts";
-import type { BucketReader } from "../backend/backend.ts";
+import type { BucketReader, BucketWriter } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
 import { checkedPayload } from "../backend/record.ts";
 import { summaryOf } from "../backend/values/summary.ts";
@@ -110,6 +110,11 @@ export function readProgress(reader: BucketReader): CompactionProgress {
   return { scheduled: readRevision(reader, SCHEDULED), finished: readRevision(reader, FINISHED) };
 }
 
+/** Stores that a compaction at `main` is due. A start continues it unless it has finished. */
+export function writeScheduled(writer: BucketWriter, main: number): void {
+  writer.put(Bucket.meta, SCHEDULED, encodeRevision(main));
+}
+
 function readRevision(reader: BucketReader, name: Uint8Array): number {
   const payload = reader.getSync(Bucket.meta, name);
   if (payload === undefined) return -1;
@@ -175,7 +180,7 @@ export class Compactor {
     if (main <= previousMain) return { kind: "compacted", compactRevision: previousMain };
     if (main > core.revision) return { kind: "future", revision: core.revision };
     core.compactRevision = main;
-    core.buffer.put(Bucket.meta, SCHEDULED, encodeRevision(main));
+    writeScheduled(core.buffer, main);
     const hasValidHash = this.#scheduled === this.#finished;
     this.#scheduled = main;
     return { kind: "scheduled", done: this.#enqueue({ main, previousMain, hasValidHash }) };

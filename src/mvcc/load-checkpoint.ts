@@ -20,7 +20,7 @@ import {
 } from "./checkpoint.ts";
 import type { CompactionProgress } from "./compaction.ts";
 import { Generation, hasOnlyPut, SUB_MAX, withRoom } from "./key-index.ts";
-import { type Rebuilt, IndexBuilder } from "./rebuild.ts";
+import { fillerOf, IndexBuilder, type Rebuilt } from "./rebuild.ts";
 import { leaseOf } from "./record.ts";
 import { type Revision, toRevisionKey } from "./revision.ts";
 import type { TreeIndex } from "./tree-index.ts";
@@ -58,7 +58,7 @@ export async function loadCheckpoint(
   if (checkpoint === null) return null;
   const { header, leases } = checkpoint;
   // Add the records that were written after the checkpoint.
-  const builder = new IndexBuilder(index, leases);
+  const builder = new IndexBuilder(fillerOf(index), leases);
   const firstNewerRecord = toRecordKey(
     Bucket.keys,
     toRevisionKey((header.main + 1) as Revision, 0, false),

@@ -19,7 +19,9 @@ import {
   subOfRecordKey,
   toRevisionKey,
 } from "./revision.ts";
-import type { TreeIndex } from "./tree-index.ts";
+import { TreeIndex } from "./tree-index.ts";
+
+type Filler = Pick<IndexFiller, "add" | "flush">;
 
 /** What the records contain besides the keys. */
 export interface Rebuilt {
@@ -40,7 +42,31 @@ export async function rebuildIndex(
   index: TreeIndex,
   expected: BucketTotals,
 ): Promise<Rebuilt> {
-  const builder = new IndexBuilder(index);
+  return await readAll(backend, new IndexBuilder(fillerOf(index)), expected);
+}
+
+/** Makes the checks of `rebuildIndex` in a fraction of its time and memory, and returns the highest main revision. */
+export async function checkRecords(backend: Backend, expected: BucketTotals): Promise<number> {
+  // To find a second delete, it is enough to follow each key from its first delete on.
+  const deleted = new TreeIndex(0);
+  const add: Filler["add"] = (recordKey, key) => {
+    const [main, sub] = [mainOfRecordKey(recordKey), subOfRecordKey(recordKey)];
+    if (isTombstoneKey(recordKey)) {
+      if (!deleted.restoreTombstone(key, main, sub)) throw secondDelete(main, sub);
+    } else if (deleted.keyCount > 0 && deleted.has(key)) deleted.put(key, main, sub);
+  };
+  return (await readAll(backend, new IndexBuilder({ add, flush() {} }), expected)).main;
+}
+
+export function fillerOf(index: TreeIndex): Filler {
+  return new IndexFiller(index, secondDelete);
+}
+
+async function readAll(
+  backend: Backend,
+  builder: IndexBuilder,
+  expected: BucketTotals,
+): Promise<Rebuilt> {
   await backend.scan(Bucket.keys, (recordKey, value) => builder.add(recordKey, value));
   builder.flush(); // Adds the records that it has only collected so far.
   if (!builder.totals.equals(expected)) {
@@ -59,12 +85,12 @@ export class IndexBuilder {
   /** Revision of the last record. */
   main = 0;
   sub = 0;
-  readonly #filler: IndexFiller;
+  readonly #filler: Filler;
   readonly #reader = new RecordReader();
 
   /** `leases` holds the leases of the keys that are already in the index. */
-  constructor(index: TreeIndex, leases: Map<Key, bigint> = new Map()) {
-    this.#filler = new IndexFiller(index, secondDelete);
+  constructor(filler: Filler, leases: Map<Key, bigint> = new Map()) {
+    this.#filler = filler;
     this.leases = leases;
   }
 

@@ -76,6 +76,11 @@ export class TreeIndex {
     return this.#root.live;
   }
 
+  /** Whether the index has `key`, even if it is deleted. */
+  has(key: Key): boolean {
+    return this.#seek(key);
+  }
+
   /** The current version of `key`, with its record if that is cached; null if the key is absent or deleted. */
   current(key: Key): Version | null {
     if (!this.#seek(key)) return null;

@@ -26,7 +26,7 @@ import {
   FollowState,
 } from "../api/gen/command.ts";
 import type { PutRequest, TxnRequest } from "../api/gen/kv.ts";
-import { Auth } from "../auth/auth.ts";
+import type { Auth } from "../auth/auth.ts";
 import type { Backend } from "../backend/backend.ts";
 import { BackendBuffer } from "../backend/buffer.ts";
 import { Bucket } from "../backend/buckets.ts";
@@ -37,7 +37,7 @@ import type { Scheduler } from "../mvcc/scheduler.ts";
 import { Store } from "../mvcc/store.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";
 import { Alarms } from "./alarms.ts";
-import { applyAuth, AUTH_CODECS } from "./auth-commands.ts";
+import { applyAuth } from "./auth-commands.ts";
 import { Authorizer } from "./authorize.ts";
 import { readRequestId, type RequestId } from "./command.ts";
 import { applyRevision, whyEventsDoNotFit, missingLeaseOf } from "./followed-revision.ts";
@@ -47,6 +47,7 @@ import type { LogEntry, StateMachineEvents, StateMachineOptions } from "./ports.
 import { oldestRevision, type OpReply, type Reply } from "./reply.ts";
 import { deleteKeysOf } from "./revoke.ts";
 import { RunningEntry } from "./running-entry.ts";
+import { loadAuth, loadCluster } from "./small-buckets.ts";
 import { Executor, keepsValueOrLease, mayWait, putsOf, type Work } from "./txn.ts";
 import { type Rules, Versions } from "./versions.ts";
 
@@ -103,15 +104,8 @@ export class StateMachine {
     await visitInSlices(store.takeLeases(), scheduler, ([key, id]) => {
       if (lessor.has(id)) lessor.attach(id, key);
     });
-    const auth = new Auth(buffer, AUTH_CODECS, {
-      auth: await buffer.load(Bucket.auth),
-      users: await buffer.load(Bucket.users),
-      roles: await buffer.load(Bucket.roles),
-    });
-    const machine = new StateMachine(options, buffer, store, lessor, auth);
-    await buffer.load(Bucket.meta); // checks the bucket; its records are read by key
-    for (const [, payload] of await buffer.load(Bucket.members)) machine.members.load(payload);
-    for (const [, payload] of await buffer.load(Bucket.alarms)) machine.alarms.load(payload);
+    const machine = new StateMachine(options, buffer, store, lessor, await loadAuth(buffer));
+    await loadCluster(machine);
     store.resumeCompaction();
     return machine;
   }

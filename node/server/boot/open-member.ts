@@ -11,6 +11,7 @@ import type { Backend } from "../../../src/backend/backend.ts";
 import { lockDirectory } from "../../../src/backend/level.ts";
 import { openStore } from "../../../src/backend/open-store.ts";
 import { StateMachine } from "../../../src/state-machine/state-machine.ts";
+import { UnindexedState } from "../../../src/state-machine/unindexed.ts";
 import type { Member } from "../../../src/state-machine/members.ts";
 import { NO_MEMBER, type HardState, type Index, type Term } from "../../../src/raft/types.ts";
 import { Wal } from "../../../src/wal/wal.ts";
@@ -356,33 +357,33 @@ function beginRunAndReadDisk(
 }
 
 /**
- * Creates a member from the store in `dataDir`, which has no identity yet: opens the store, lets `prepare` change it, creates a
+ * Creates a member from the store in `dataDir`, which has no identity yet: checks the store, lets `prepare` change it, creates a
  * log that starts after it, and writes the identity last. Closes everything. Resolves with the store's revision.
  */
 export async function createMember(
   options: OpenOptions,
   dataDir: DataDir,
   identity: Identity,
-  prepare?: (machine: StateMachine) => void,
+  prepare?: (state: UnindexedState) => void,
 ): Promise<number> {
   await using undo = new AsyncDisposableStack();
-  const requestIds = new RequestIds(identity.memberId, Date.now());
-  const openMachine = machineOpener(options, requestIds);
-  const machine = await openMachine(await openOwnStore(options, dataDir.storePath()));
-  undo.defer(ignoreErrors(() => machine.close()));
-  prepare?.(machine);
-  await machine.buffer.drain();
-  await machine.buffer.flush();
+  const backend = await openOwnStore(options, dataDir.storePath());
+  undo.defer(ignoreErrors(() => backend.close()));
+  const state = await UnindexedState.open(backend);
+  const { buffer } = state;
+  prepare?.(state);
+  await buffer.drain();
+  await buffer.flush();
   const { wal, recovery } = await openWal(options, dataDir, identity);
   undo.defer(ignoreErrors(() => wal.close()));
-  await alignLogWithStore(wal, recovery.hardState, machine);
-  const { revision } = machine.store;
+  const applied = { appliedIndex: buffer.appliedIndex, appliedTerm: buffer.term };
+  await alignLogWithStore(wal, recovery.hardState, applied);
   // `undo` would ignore a failure to close, which must keep the identity from being written.
   undo.move();
-  await machine.close();
+  await buffer.close();
   await wal.close();
   dataDir.writeIdentity(identity);
-  return revision;
+  return state.revision;
 }
 
 async function openOwnStore({ config, logger }: OpenOptions, path: string): Promise<Backend> {

@@ -85,8 +85,8 @@ async function build(
       // `failed` rejects if the disk fails in the background.
       const { options: openOptions, failed } = quietOptions(config);
       const revision = await Promise.race([
-        createMember(openOptions, dataDir, bootstrap.identity, (machine) =>
-          beginNewCluster(machine, old, cluster),
+        createMember(openOptions, dataDir, bootstrap.identity, (state) =>
+          beginNewCluster(state, old, cluster),
         ),
         failed,
       ]);

@@ -1,6 +1,6 @@
 /** The last step of every restore, which decides what the new cluster forgets of the old one. Sources only supply the data. */
 import type { Member } from "../../../src/state-machine/members.ts";
-import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
+import type { UnindexedState } from "../../../src/state-machine/unindexed.ts";
 import type { Raise } from "./raise.ts";
 
 /** What a source knows about its data beyond what the store says. */
@@ -23,23 +23,17 @@ export interface NewCluster {
 
 /** Makes the data that of a new cluster, as if by one more log entry. */
 export function beginNewCluster(
-  machine: StateMachine,
+  state: UnindexedState,
   old: OldCluster,
   { members, raise }: NewCluster,
 ): void {
-  const { store, alarms, versions } = machine;
-  if (raise !== null) {
-    const revision = Math.max(
-      old.revision + raise.bump,
-      raise.minRevision ?? 0,
-      store.revision + 1,
-    );
-    store.raise(revision - store.revision);
-  }
+  const { buffer, alarms, versions } = state;
+  if (raise !== null)
+    state.raiseTo(Math.max(old.revision + raise.bump, raise.minRevision ?? 0, state.revision + 1));
   if (versions.downgrade.enabled) versions.setDowngrade({ enabled: false, targetVersion: "" });
-  if (old.keeps !== "following") machine.following.forget();
+  if (old.keeps !== "following") state.following.forget();
   if (old.keeps !== "memberAlarms") alarms.keepOnly(new Set());
   alarms.thaw();
-  machine.members.keepOnly(members);
-  machine.buffer.seal(machine.appliedIndex + 1, old.term + 1);
+  state.members.keepOnly(members);
+  buffer.seal(buffer.appliedIndex + 1, old.term + 1);
 }
