@@ -10,7 +10,7 @@ import { BEGINNING_BYTES, readMeta } from "../../../src/etcd-files/bbolt/reader.
 import { readAt, sourceOf } from "../../../src/etcd-files/file-bytes.ts";
 import { SnapshotFile, withPathInMessage } from "../../../src/etcd-files/snapshot-file.ts";
 import { compressionOf, decompress, MAGIC_BYTES } from "../../../src/process/decompress.ts";
-import { explainDisk } from "../../replica/storage/disk-error.ts";
+import { DiskError, explainDisk } from "../../replica/storage/disk-error.ts";
 import { refusePlaceholder } from "../../replica/storage/placeholder.ts";
 
 const READ_BYTES = 256 * 1024;
@@ -54,7 +54,7 @@ async function temporaryCopy(
   const fail = (thrown: Error): never => {
     const { message } = explainDisk(Object.assign(thrown, { path: folder }), folder) as Error;
     const text = `${path} cannot be decompressed in the folder for temporary files (TMPDIR): ${message}`;
-    throw new QuorateError("storage", text, thrown);
+    throw new DiskError("storage", text, thrown);
   };
   const name = join(folder, `quorate-snapshot-${randomBytes(8).toString("hex")}`);
   const copy = await open(name, "wx+", 0o600).catch(fail);
