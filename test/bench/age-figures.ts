@@ -86,7 +86,10 @@ export function growthsOf(first: Measurement, last: Measurement): Growth[] {
     );
   return [
     ...ofEach("heap without code, MiB", dataMiB),
-    ...ofEach("heap and buffers without code, MiB", (member) => dataMiB(member) + member.externalMiB),
+    ...ofEach(
+      "heap and buffers without code, MiB",
+      (member) => dataMiB(member) + member.externalMiB,
+    ),
     ...ofEach("open files", ({ openFiles }) => openFiles),
     ...ofEach("store, MiB", ({ storeMiB }) => storeMiB, STORE_SLACK_MIB),
     ...ofEach("WAL, MiB", ({ walMiB }) => walMiB, WAL_SLACK_MIB),
