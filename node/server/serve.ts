@@ -37,6 +37,7 @@ import type { ListenerOptions } from "./listeners.ts";
 import { clientLimits } from "./listeners.ts";
 import { errorHandler } from "./listeners.ts";
 import { startServing } from "./serving.ts";
+import { warmUp } from "./warm-up.ts";
 
 export interface Running {
   readonly member: Member;
@@ -194,6 +195,8 @@ async function buildMember(
   const stats = new MemberStats();
   const { dial, connect, bootstrap, force, status, authenticator } = parts;
   status.progressOfCopy = stats.copy;
+  // The warm-up blocks the event loop briefly, so it runs before Raft does. If it fails, the first write is only slower.
+  warmUp().catch((error: unknown) => logger.debug({ reason: String(error) }, "no warm-up"));
   const opened = await openMember({
     config,
     logger,

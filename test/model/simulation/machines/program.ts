@@ -31,7 +31,9 @@ const REPLACED: Readonly<Record<string, string>> = {
   "node/base/runtime/logger.ts": "logger.ts",
   "node/base/runtime/scheduler.ts": "scheduler.ts",
   "node/server/serve.ts": "serve.ts",
+  "node/server/warm-up.ts": "warm-up.ts",
   "src/backup/s3.ts": "s3.ts",
+  "src/process/libc.ts": "libc.ts",
   "src/process/logger.ts": "logger.ts",
   "src/process/read-cached.ts": "read-cached.ts",
 };
