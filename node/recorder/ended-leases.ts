@@ -19,7 +19,7 @@ import {
   lockNameOf,
   toEndReason,
 } from "../../src/api/lease-ends.ts";
-import { equalBytes, fromKey, toKey } from "../../src/base/bytes.ts";
+import { equalBytes, fromKey, type Key, toKey } from "../../src/base/bytes.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { EventRecord } from "./event-record.ts";
 
@@ -45,7 +45,8 @@ export interface KeptEnd {
 
 /** The last `KEPT_PER_REASON` ends that have one reason, in the order in which they were added. */
 interface RecentEnds {
-  readonly ends: ExplainedEnd[];
+  /** An encoded `LeaseEnd` in a string takes a fraction of the memory of its objects, and refers to no buffer of a request. */
+  readonly ends: { readonly unixMs: number; readonly encoded: Key }[];
   /** The time of the newest end that was dropped; 0 if none was. */
   droppedUnixMs: number;
 }
@@ -116,8 +117,9 @@ export class EndedLeases {
   /** Yields the ends since the given time, in no order. Ends from before a restart appear once the events are loaded. */
   *endsSince(sinceUnixMs: number): Generator<KeptEnd, void, undefined> {
     const idsInMemory = new Set<string>();
-    for (const end of [...this.#recentByReason.values()].flatMap(({ ends }) => ends)) {
-      if (end.unixMs < sinceUnixMs) continue;
+    for (const kept of [...this.#recentByReason.values()].flatMap(({ ends }) => ends)) {
+      if (kept.unixMs < sinceUnixMs) continue;
+      const end = decodeLeaseEnd(fromKey(kept.encoded)) as ExplainedEnd;
       idsInMemory.add(idOf(end));
       yield { end, digests: null };
     }
@@ -138,9 +140,8 @@ export class EndedLeases {
   #keep(end: ExplainedEnd): void {
     const recent = this.#recentByReason.get(end.reason) ?? { ends: [], droppedUnixMs: 0 };
     if (recent.ends.length === 0) this.#recentByReason.set(end.reason, recent);
-    // Copy the keys, since each would otherwise keep a whole pool of buffers, or a peer's message, in memory.
-    const lease = { ...end.lease, keys: end.lease.keys.map((key) => new Uint8Array(key)) };
-    if (recent.ends.push({ ...end, lease }) > KEPT_PER_REASON)
+    const encoded = toKey(encodeLeaseEnd(end));
+    if (recent.ends.push({ unixMs: end.unixMs, encoded }) > KEPT_PER_REASON)
       recent.droppedUnixMs = recent.ends.shift()?.unixMs ?? 0;
   }
 

@@ -4,8 +4,9 @@ import { describe, it } from "node:test";
 import { EndedLeases, type ExplainedEnd } from "../../../../node/recorder/ended-leases.ts";
 import { EventRecord } from "../../../../node/recorder/event-record.ts";
 import { clientInfo, leaseEnd, leaseInfo } from "../../../../src/api/gen/holders.ts";
-import type { EndReason } from "../../../../src/api/lease-ends.ts";
+import { END_REASONS, type EndReason } from "../../../../src/api/lease-ends.ts";
 import { scratch } from "../../../support/fixtures/offline.ts";
+import { usedMemory } from "../../../support/used-memory.ts";
 
 function endOf(number: number, reason: EndReason): ExplainedEnd {
   const lease = leaseInfo({
@@ -41,6 +42,26 @@ describe("ended leases", () => {
     assert.deepEqual(
       [ended.counts.get("neverRenewed"), ended.droppedUnixMs("neverRenewed")],
       [100_000, 99_501],
+    );
+  });
+
+  it("keeps an end with sixteen short keys in less than a kilobyte, and returns all of it", () => {
+    using folder = scratch();
+    const { ended } = open(folder.path);
+    const keys = Array.from({ length: 16 }, (_, at) => Buffer.of(0xff, at));
+    const all = END_REASONS.flatMap((reason) =>
+      Array.from({ length: 500 }, (_, at) => {
+        const end = endOf(at + 1, reason);
+        return { ...end, lease: { ...end.lease, keys, keyCount: keys.length } };
+      }),
+    );
+    const before = usedMemory().bytes;
+    for (const end of all) ended.copy(end);
+    const bytes = (usedMemory().bytes - before) / all.length;
+    assert.ok(bytes < 1000, `${bytes} bytes`);
+    assert.deepEqual(
+      Array.from(ended.endsSince(0), ({ end }) => end),
+      all,
     );
   });
 
