@@ -9,7 +9,6 @@
  */
 import { writeSync } from "node:fs";
 import { parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
-import { collectGarbage } from "../../../src/process/collect-garbage.ts";
 
 /**
  * Indexes of the control block's integers. The event loop fills in a request, and then stores the request's number in REQUEST.
@@ -58,8 +57,6 @@ interface SystemError extends Error {
 export const EIO = -5;
 
 function serve(control: Int32Array, floats: Float64Array, spins: number): void {
-  // Collects the garbage from the thread's start now. The thread creates no more garbage, so the collector would never run.
-  collectGarbage();
   parentPort?.postMessage("ready");
   let lastRequest = 0;
   // The number and the memory of the current buffer, by role. -1 means that no buffer has arrived yet.
