@@ -77,6 +77,10 @@ describe("the archiver", () => {
     assert.equal(namesWith({ "root-passwords": "f" }), "endpoints root-passwords");
     assert.equal(namesWith({ endpoints: "http://b:1" }), "endpoints password user");
     assert.equal(namesWith({ user: "root:q" }), "cacert endpoints user");
+    assert.equal(namesWith({ endpoints: "unix:/run/kv" }), "endpoints password user");
+    const withToken = (given: [string, string][]): boolean =>
+      addVariables(new Map(given), { ETCDCTL_AUTH_JWT_TOKEN: "t" }).has("auth-jwt-token");
+    assert.deepEqual([withToken([]), withToken([["user", "root:q"]])], [true, false]);
     assert.throws(() => namesWith({ "tls-dir": "d", cert: "c" }), /either --tls-dir or --cert/);
   });
 });

@@ -30,11 +30,12 @@ export function addVariables(given: Given, environment: NodeJS.ProcessEnv): Give
     if (given.has(own) && other !== undefined) misconfigured(`use either --${own} or --${other}`);
   }
   const hasOwnFlag = Object.keys(ALTERNATIVES).some((name) => given.has(name));
-  const isPlaintext = /^http:/i.test(given.get("endpoints") ?? "");
+  const isPlaintext = /^(?:http|unix):/i.test(given.get("endpoints") ?? "");
   const names = Object.keys(CREDENTIAL_FLAGS).filter(
     (name) =>
       !hasOwnFlag &&
       !(isPlaintext && !ALTERNATIVES["root-passwords"]?.includes(name)) &&
+      !(name === "auth-jwt-token" && given.has("user")) &&
       !(name === "password" && given.get("user")?.includes(":") === true),
   );
   return new Map([...variablesOf(environment, ["endpoints", ...names]), ...given]);
