@@ -58,6 +58,11 @@ export async function* decompress(
   try {
     yield* pipeThrough(all, create({ chunkSize: CHUNK_BYTES }));
   } catch (thrown) {
+    if (codeOf(thrown) === "ZSTD_error_frameParameter_windowTooLarge")
+      throw fail(
+        "needs too much memory to be read: decompress it first, with zstd -d --long=31",
+        thrown,
+      );
     if (!/^(?:Z_|ZSTD_|ERR_TRAILING_JUNK)/.test(codeOf(thrown) ?? "")) throw thrown;
     throw fail(`is not valid ${name}: ${(thrown as Error).message}`, thrown);
   }

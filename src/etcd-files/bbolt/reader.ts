@@ -27,6 +27,7 @@ import { QuorateError } from "../../base/errors.ts";
 const META_READ_BYTES = 80;
 /** `readMeta` needs no more of a file. */
 export const BEGINNING_BYTES: number = 65536 + META_READ_BYTES;
+const TAR_MAGIC = { at: 257, text: "ustar" };
 /** Deeper than the tree of any file that fits on a disk. */
 const DEPTH_MAX = 64;
 
@@ -189,6 +190,9 @@ export async function readMeta(source: ByteSource): Promise<Meta> {
     if (meta !== null) found.push(meta);
   };
   await readAt(0);
+  // The file in a tar archive begins at a multiple of 512, so its first meta would pass for a second one.
+  if (found.length === 0 && (await isTar(source)))
+    throw new QuorateError("corruption", "this is a tar archive: unpack it first");
   const pageSizes =
     found[0] === undefined
       ? [512, 1024, 2048, 4096, 8192, 16384, 32768, 65536]
@@ -197,6 +201,12 @@ export async function readMeta(source: ByteSource): Promise<Meta> {
   const [newest] = found.toSorted((a, b) => b.transaction - a.transaction);
   if (newest !== undefined) return newest;
   throw new QuorateError("corruption", "this is not an etcd database, or its beginning is damaged");
+}
+
+async function isTar(source: ByteSource): Promise<boolean> {
+  const { at, text } = TAR_MAGIC;
+  if (source.size < at + text.length) return false;
+  return (await source.read(at, text.length)).toString("latin1") === text;
 }
 
 function rootOf(key: Buffer, value: Buffer): BucketRoot {

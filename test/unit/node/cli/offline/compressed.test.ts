@@ -1,8 +1,9 @@
 // @slow
 /** The commands that read a snapshot, with compressed files. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { after, afterEach, it } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { openSnapshot } from "../../../../../node/server/restore/open-snapshot.ts";
@@ -103,6 +104,20 @@ it("another compression is named", async () => {
   };
   for (const [name, hex] of Object.entries(firstBytes))
     await assertRejected(Buffer.from(hex, "hex"), new RegExp(`is compressed with ${name}, but`));
+});
+
+it("a tar archive of a snapshot is named, and is not called damaged", async () => {
+  const packed = execFileSync("tar", ["-cf", "-", "-C", folder.path, basename(fileWith(plain))], {
+    maxBuffer: Infinity,
+  });
+  for (const bytes of [packed, gzipSync(packed)])
+    await assertRejected(bytes, /is a tar archive: unpack it first/);
+});
+
+it("a file of zstd whose window is too large is not called invalid", async () => {
+  // The frame's header asks for 1 GiB, as with `zstd --long=30`. Its only block has one byte.
+  const frame = Buffer.from("28b52ffd00a009000078", "hex");
+  await assertRejected(frame, /needs too much memory.*zstd -d --long=31/);
 });
 
 it("the copy has no name while it is written, and a signal ends the work", async () => {
