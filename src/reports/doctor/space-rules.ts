@@ -68,8 +68,9 @@ export function quotaRemedy(evidence: Evidence, total: UsageFigures | null): str
   const usedBytes = fullest?.status?.usedBytes ?? 0;
   const unusedBytes = fullest === undefined ? 0 : quotaUsedBy(fullest) - usedBytes;
   const liveBytes = total?.liveBytes ?? usedBytes;
-  // Reading the keys of etcd shows only the current versions, so the rest of its data is taken for history.
+  // Reading the keys of etcd shows only the current versions. The rest of its data is history, or the overhead of its pages.
   const historyBytes = total?.historyBytes ?? Math.max(0, usedBytes - liveBytes);
+  const isCounted = total !== null && total.historyBytes !== null;
   const hasAlarm = evidence.alarms.some(({ type }) => type === "nospace");
   const disarm = hasAlarm ? " Then disarm the alarm." : "";
   const rest =
@@ -80,13 +81,16 @@ export function quotaRemedy(evidence: Evidence, total: UsageFigures | null): str
     const automatic = evidence.members.some(({ vitals }) => vitals?.keepsAllHistory)
       ? " Automatic compaction is off: set --auto-compaction-retention, unless a client such as Kubernetes compacts."
       : "";
-    return `Compact and defragment, which frees ${size(historyBytes)} of old versions.${disarm} ${rest}${automatic}`;
+    const amount = isCounted
+      ? `${size(historyBytes)} of old versions`
+      : `at most ${size(historyBytes)}`;
+    return `Compact and defragment, which frees ${amount}.${disarm} ${rest}${automatic}`;
   }
   const finish = hasAlarm ? "compact, defragment, and disarm the alarm" : "compact and defragment";
   const history =
     total === null
       ? "`quorate ctl usage` shows what fills the store"
-      : `A compaction alone frees only ${size(historyBytes)}`;
+      : `A compaction alone frees ${isCounted ? "only" : "at most"} ${size(historyBytes)}`;
   return `Delete what is not needed, and stop a client that writes too much, or raise --quota-backend-bytes. Then ${finish}. ${history} (docs/disk-space.md).`;
 }
 

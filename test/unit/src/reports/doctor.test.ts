@@ -219,6 +219,13 @@ describe("the remedy for NOSPACE", () => {
     assert.doesNotMatch(judge(full({})).findings[0]?.remedy ?? "", /old versions/);
   });
 
+  it("promises no amount for etcd, whose history cannot be told from the overhead of its pages", () => {
+    const remedyFor = (liveBytes: number): string =>
+      quotaRemedy(full({}), { liveBytes, historyBytes: null });
+    assert.match(remedyFor(9), /^Compact and defragment, which frees at most 90 B\./);
+    assert.match(remedyFor(90), /^Delete .* frees at most 9 B/);
+  });
+
   it("is only to disarm the alarm once every member is known to have room", () => {
     const isOnlyStep = (sizes: object): boolean =>
       /only the alarm is left/.test(judge(full(sizes)).findings[0]?.remedy ?? "");
