@@ -298,7 +298,11 @@ describe("what the console knows", { concurrency: 2 }, () => {
         await assert.rejects(scene.client.kv.put("late/key", "v"), /space/);
       await open("usage", async (page) => {
         const rows = region(page, "Clients that write most").getByRole("row");
-        await shows(rows, "late/", "0 B", "100%");
+        await shows(rows, "late/", "100%");
+        await rows
+          .filter({ hasText: "late/" })
+          .getByRole("cell", { name: "0 B", exact: true })
+          .waitFor();
       });
     });
 
