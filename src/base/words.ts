@@ -12,12 +12,9 @@ export const LOST_BYTES = "\ud800";
 export function wordOf(bytes: Buffer): string {
   let word = "";
   for (let at = 0; at < bytes.length;) {
-    const size = sequenceSize(bytes, at);
-    word +=
-      size === 0
-        ? String.fromCharCode(BYTE_SURROGATE + (bytes[at] ?? 0))
-        : bytes.toString("utf8", at, at + size);
-    at += Math.max(1, size);
+    const code = codePointAt(bytes, at);
+    word += String.fromCodePoint(code < 0 ? BYTE_SURROGATE + (bytes[at] ?? 0) : code);
+    at += code < 0 ? 1 : utf8Size(code);
   }
   return word;
 }
@@ -42,15 +39,24 @@ export function notTextMessage(args: readonly string[], bytesFrom = Infinity): s
   return at < 0 ? null : `argument ${at + 1} must be valid UTF-8`;
 }
 
-/** Length of the UTF-8 sequence at this offset; 0 if the bytes are not valid UTF-8. */
-export function sequenceSize(buffer: Buffer, at: number): number {
-  const first = buffer[at] ?? 0;
-  if (first < 0x80) return 1;
-  let size = 2;
-  if (first >= 0xf0) size = 4;
-  else if (first >= 0xe0) size = 3;
-  const part = buffer.subarray(at, at + size);
-  // Decoding replaces invalid bytes, so only a valid sequence is the same after decoding and encoding.
-  const isValid = part.length === size && Buffer.from(part.toString()).equals(part);
-  return isValid ? size : 0;
+/** Decodes the UTF-8 sequence at this offset. Returns -1 if the bytes are not valid UTF-8. */
+export function codePointAt(bytes: Uint8Array, at: number): number {
+  const first = bytes[at] ?? 0;
+  if (first < 0x80) return first;
+  // The leading ones of the first byte count the bytes of the sequence.
+  const size = Math.clz32(~first << 24);
+  if (size < 2 || at + size > bytes.length) return -1;
+  let code = first & (0x7f >> size);
+  for (let next = at + 1; next < at + size; next++) {
+    const byte = bytes[next] ?? 0;
+    if (byte >> 6 !== 0b10) return -1;
+    code = (code << 6) | (byte & 0x3f);
+  }
+  const isSurrogate = code >= 0xd800 && code <= 0xdfff;
+  return utf8Size(code) === size && code <= 0x10ffff && !isSurrogate ? code : -1;
+}
+
+export function utf8Size(code: number): number {
+  if (code < 0x800) return code < 0x80 ? 1 : 2;
+  return code < 0x10000 ? 3 : 4;
 }

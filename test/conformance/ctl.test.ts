@@ -100,6 +100,35 @@ describe("quorate ctl", () => {
     "get '' --prefix --hex -w fields",
   ]);
 
+  // Each byte, a cut sequence, an overlong one, a surrogate, one above U+10FFFF, and text.
+  const mixture = [
+    ...Array(256).keys(),
+    0xe6,
+    0xbc,
+    0xc0,
+    0x80,
+    0xed,
+    0xa0,
+    0x80,
+    0xf4,
+    0x90,
+    0x80,
+    0x80,
+  ]
+    .map((byte) => `\\x${byte.toString(16).padStart(2, "0")}`)
+    .join("");
+  const putLarge = (key: string): string => `put ${key} "${`${mixture}é漢😀`.repeat(400)}"\n`;
+  const largeSteps = (format: string): Step[] => [
+    txn(`\n${["a", "b", "c", "d"].map(putLarge).join("")}\n\n`),
+    `get '' --prefix -w ${format}`,
+    txn("\nget a e\nput a x --prev-kv\nget b e\n\n\n", `-w ${format}`),
+    `del '' --prefix --prev-kv -w ${format}`,
+  ];
+  sameAsEtcdctl(
+    "output that is printed in several pieces",
+    ["simple", "simple --hex", "fields", "json"].flatMap(largeSteps),
+  );
+
   sameAsEtcdctl("txn: comparisons, branches, and what is malformed", [
     "put k v",
     "put k w",

@@ -1,4 +1,5 @@
 /** Declares a command of `quorate ctl`, and the context in which it runs: flags, clients and output. */
+import { once } from "node:events";
 import type { ResponseHeader } from "../../../src/api/gen/header.ts";
 import { assert, assertDefined } from "../../../src/base/assert.ts";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
@@ -18,6 +19,7 @@ import {
 } from "./globals.ts";
 import type * as Messages from "./go-json.ts";
 import { Input } from "./input.ts";
+import { OutputBuffer, type Pieces } from "./output-buffer.ts";
 import { drawTable } from "../base/table.ts";
 
 interface Declaration<OwnFlags extends FlagTable, Usage extends string, Args> extends Command<
@@ -75,15 +77,18 @@ type FullLine = Line<FlagTable & typeof GLOBAL_FLAGS> & Pick<Context, "isSet" | 
 
 export type Output = string | Uint8Array;
 
+/** Returns the whole output, or writes it to `out`. */
+type Printer = (out: OutputBuffer) => Output | Pieces;
+
 /** A result in each format that the command supports. */
 export interface Shown {
   /** The message for the formats json and protobuf, with the name that its type has in `src/api/gen/registry.ts`. */
   readonly message?: readonly [name: string, value: object];
-  readonly simple: () => Output;
-  readonly fields?: () => Output;
+  readonly simple: Printer;
+  readonly fields?: Printer;
   readonly table?: readonly [header: readonly string[], rows: readonly (readonly string[])[]];
-  /** Overrides the JSON of `message`. */
-  readonly json?: () => string;
+  /** Overrides the JSON of `message`. A newline is added. */
+  readonly json?: (out: OutputBuffer) => string | Pieces;
   readonly protobuf?: () => Uint8Array;
 }
 
@@ -174,10 +179,16 @@ export class Context<OwnFlags extends FlagTable = NoFlags> {
    * Prints a result in the format that the user has chosen. The result must have exactly the formats that the command declares.
    */
   show(shown: Shown): void {
-    const formats = FORMATS.filter((format) => this.#printer(shown, format) !== undefined);
-    const declared = FORMATS.filter((format) => this.#declaredFormats?.includes(format));
-    assert(formats.join() === declared.join(), "a command declares the formats of its result");
-    this.print(assertDefined(this.#printer(shown, this.format), "the format was checked")());
+    for (const piece of this.#piecesOf(shown)) this.print(piece);
+  }
+
+  /** Like `show`, for a result of any size. Formats it no faster than it is read. Nothing else may print meanwhile. */
+  async showLarge(shown: Shown): Promise<void> {
+    const { stdout, signal } = this.io;
+    for (const piece of this.#piecesOf(shown)) {
+      if (stdout.writableNeedDrain) await once(stdout, "drain", { signal });
+      this.print(piece);
+    }
   }
 
   close(): void {
@@ -192,8 +203,23 @@ export class Context<OwnFlags extends FlagTable = NoFlags> {
     return this.#password;
   }
 
+  *#piecesOf(shown: Shown): Generator<Output, void, undefined> {
+    const formats = FORMATS.filter((format) => this.#printer(shown, format) !== undefined);
+    const declared = FORMATS.filter((format) => this.#declaredFormats?.includes(format));
+    assert(formats.join() === declared.join(), "a command declares the formats of its result");
+    const out = new OutputBuffer();
+    const result = assertDefined(this.#printer(shown, this.format), "the format was checked")(out);
+    const end = this.format === "json" ? "\n" : "";
+    if (typeof result === "string") yield result + end;
+    else if (result instanceof Uint8Array) yield result;
+    else {
+      yield* result;
+      yield out.ascii(end).take();
+    }
+  }
+
   /** Returns a function that renders the result in `format`, or undefined if the result does not have that format. */
-  #printer(shown: Shown, format: Format): (() => Output) | undefined {
+  #printer(shown: Shown, format: Format): Printer | undefined {
     const { message, table, json } = shown;
     const messages = (): typeof Messages =>
       assertDefined(this.#messageEncoders, "open has loaded them");
@@ -205,8 +231,7 @@ export class Context<OwnFlags extends FlagTable = NoFlags> {
       case "table":
         return table && (() => drawTable(...table, columnsOf(this.io.stdout)));
       case "json":
-        if (json !== undefined) return () => `${json()}\n`;
-        return message && (() => `${messages().messageJson(...message)}\n`);
+        return json ?? (message && ((out) => messages().writeJson(out, ...message)));
       case "protobuf":
         return shown.protobuf ?? (message && (() => messages().messageBytes(...message)));
     }

@@ -6,26 +6,75 @@ import type { ResponseHeader } from "../../../src/api/gen/header.ts";
 import { MESSAGES } from "../../../src/api/gen/registry.ts";
 import { type FieldSpec, isLeftOutOfJson } from "../../../src/api/method.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
+import { OutputBuffer, type Pieces } from "./output-buffer.ts";
+
+interface JsonField extends Pick<FieldSpec, "oneof" | "property"> {
+  /** The text that precedes the value. */
+  readonly label: string;
+  /** Null if the value is not a message. */
+  readonly messageName: string | null;
+}
+
+const fieldsByType = new Map<string, readonly JsonField[]>();
+
+function listFields(name: string): JsonField[] {
+  const type = assertDefined(MESSAGES[name], "the message is one of the protocol's");
+  return type.fields
+    .filter((field) => !isLeftOutOfJson(type, field))
+    .map((field) => {
+      const { oneof, property } = field;
+      // In Go, a oneof is a struct field of its own, whose name has a capital first letter.
+      const outer = oneof === null ? "" : `"${oneof.charAt(0).toUpperCase()}${oneof.slice(1)}":{`;
+      const messageName = field.type === "message" ? field.typeName : null;
+      return { oneof, property, label: `${outer}"${field.name}":`, messageName };
+    });
+}
 
 /** Formats a message as JSON. `name` is the name of its type in `src/api/gen/registry.ts`. */
 export function messageJson(name: string, message: object): string {
-  const type = assertDefined(MESSAGES[name], "the message is one of the protocol's");
-  const { fields } = type;
-  const record = message as Readonly<Record<string, unknown>>;
-  const parts: string[] = [];
-  // A oneof has several fields, but is written only once, at the position of the first.
-  const writtenOneofs = new Set<string>();
-  for (const field of fields) {
-    if (isLeftOutOfJson(type, field)) continue;
-    if (field.oneof === null) {
-      const value = record[field.property];
-      if (!isZero(value)) parts.push(`"${field.name}":${valueJson(field, value)}`);
-    } else if (!writtenOneofs.has(field.oneof)) {
-      writtenOneofs.add(field.oneof);
-      parts.push(...oneofJson(fields, field.oneof, record));
-    }
+  const out = new OutputBuffer();
+  return Buffer.concat([...writeJson(out, name, message), out.take()]).toString();
+}
+
+export function* writeJson(out: OutputBuffer, name: string, message: object): Pieces {
+  let separator = "";
+  out.ascii("{");
+  for (const field of fieldsByType.getOrInsertComputed(name, listFields)) {
+    const value = shownValue(field, message);
+    if (value === undefined) continue;
+    out.ascii(separator).ascii(field.label);
+    separator = ",";
+    if (Array.isArray(value)) yield* writeList(out, field.messageName, value);
+    else if (field.messageName === null) writeScalar(out, value);
+    else yield* writeJson(out, field.messageName, value as object);
+    if (field.oneof !== null) out.ascii("}");
   }
-  return `{${parts.join(",")}}`;
+  if (out.ascii("}").isFull) yield out.take();
+}
+
+/** Writes an array of messages with this name, or of other values if `name` is null. */
+export function* writeList(
+  out: OutputBuffer,
+  name: string | null,
+  values: readonly unknown[],
+): Pieces {
+  let separator = "";
+  out.ascii("[");
+  for (const value of values) {
+    out.ascii(separator);
+    separator = ",";
+    if (name === null) writeScalar(out, value);
+    else yield* writeJson(out, name, value as object);
+  }
+  out.ascii("]");
+}
+
+/** Returns undefined for a field that JSON leaves out. The chosen field of a oneof is shown even if it is zero. */
+function shownValue({ oneof, property }: JsonField, message: object): unknown {
+  const value = (message as Readonly<Record<string, unknown>>)[oneof ?? property];
+  if (oneof === null) return isZero(value) ? undefined : value;
+  const chosen = value as { readonly kind: string; readonly value: unknown } | null;
+  return chosen?.kind === property ? chosen.value : undefined;
 }
 
 /** The header's fields as JSON without braces, for responses that contain them directly. */
@@ -39,40 +88,23 @@ export function messageBytes(name: string, message: object): Uint8Array {
   return Buffer.from(assertDefined(MESSAGES[name], "a message of the protocol").encode(message));
 }
 
-/** Formats the chosen field of a oneof. In Go, a oneof is a struct field of its own, whose name has a capital first letter. */
-function oneofJson(
-  fields: readonly FieldSpec[],
-  oneof: string,
-  record: Readonly<Record<string, unknown>>,
-): string[] {
-  const chosen = record[oneof] as { readonly kind: string; readonly value: unknown } | null;
-  const field = fields.find(({ property }) => property === chosen?.kind);
-  if (chosen === null || field === undefined) return [];
-  const name = oneof.charAt(0).toUpperCase() + oneof.slice(1);
-  return [`"${name}":{"${field.name}":${valueJson(field, chosen.value)}}`];
-}
-
+/** Whether the value is null, false, 0, or empty. */
 function isZero(value: unknown): boolean {
-  if (value === null || value === undefined || value === false || value === "") return true;
-  if (value === 0 || value === 0n) return true;
-  return (Array.isArray(value) || value instanceof Uint8Array) && value.length === 0;
+  return !value || (typeof value === "object" && (value as { length?: number }).length === 0);
 }
 
-function valueJson(field: FieldSpec, value: unknown): string {
-  if (!Array.isArray(value)) return scalarJson(field, value);
-  return `[${value.map((each) => scalarJson(field, each)).join(",")}]`;
+function writeScalar(out: OutputBuffer, value: unknown): void {
+  if (value instanceof Uint8Array) out.ascii('"').ascii(base64Of(value)).ascii('"');
+  else if (typeof value === "string") out.raw(Buffer.from(stringJson(value)));
+  else out.ascii(`${value as number | bigint | boolean}`);
 }
 
-function scalarJson(field: FieldSpec, value: unknown): string {
-  if (field.type === "message")
-    return messageJson(assertDefined(field.typeName, "a message has a type"), value as object);
-  if (value instanceof Uint8Array) return bytesJson(value);
-  if (typeof value === "string") return stringJson(value);
-  return String(value as number | bigint | boolean);
+function base64Of(bytes: Uint8Array): string {
+  return (Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes)).toString("base64");
 }
 
 export function bytesJson(bytes: Uint8Array): string {
-  return `"${Buffer.from(bytes).toString("base64")}"`;
+  return `"${base64Of(bytes)}"`;
 }
 
 /** Formats a string as JSON. Like Go, it also escapes the characters that are special in HTML. */

@@ -1,6 +1,7 @@
 /** Formats and parses text like Go's fmt and strconv, which etcdctl uses. */
-import { bytesOfWord, sequenceSize, wordOf } from "../../../src/base/words.ts";
+import { bytesOfWord, codePointAt, utf8Size, wordOf } from "../../../src/base/words.ts";
 import { CtlError, Exit } from "./exit.ts";
+import { OutputBuffer } from "./output-buffer.ts";
 
 /** The character codes of Go's short escapes, by the character after the backslash. */
 const ESCAPES: Readonly<Record<string, number>> = {
@@ -21,37 +22,92 @@ const ESCAPES_BY_CODE: ReadonlyMap<number, string> = new Map(
     .filter(([letter]) => letter !== "'")
     .map(([letter, code]) => [code, `\\${letter}`]),
 );
-const PRINTABLE = /[ \p{L}\p{M}\p{N}\p{P}\p{S}]/u;
+/** No escape is more than this many times as long as the bytes that it stands for. */
+const ESCAPED_GROWTH_MAX = 4;
 
-/** Go's `%q`: in double quotes, with everything escaped that is not printable UTF-8. */
-export function quote(bytes: Uint8Array | string): string {
-  const buffer = typeof bytes === "string" ? bytesOfWord(bytes) : Buffer.from(bytes);
-  let text = '"';
-  for (let at = 0; at < buffer.length;) {
-    const size = sequenceSize(buffer, at);
-    if (size === 0) {
-      text += `\\x${hexOf(buffer[at] ?? 0, 2)}`;
-      at++;
-      continue;
-    }
-    const char = buffer.toString("utf8", at, at + size);
-    text += quoteChar(char);
-    at += size;
-  }
-  return `${text}"`;
+/** A text of at most four ASCII characters for each byte. `words` has them as little-endian integers, which are fast to write. */
+interface ByteTexts {
+  readonly words: Uint32Array;
+  readonly lengths: Uint8Array;
 }
 
-function quoteChar(char: string): string {
-  const code = char.codePointAt(0) ?? 0;
-  const named = ESCAPES_BY_CODE.get(code);
-  if (named !== undefined) return named;
-  if (PRINTABLE.test(char)) return char;
-  if (code < 0x80) return `\\x${hexOf(code, 2)}`;
-  return code > 0xffff ? `\\U${hexOf(code, 8)}` : `\\u${hexOf(code, 4)}`;
+function byteTexts(textOf: (byte: number) => string): ByteTexts {
+  const [words, lengths] = [new Uint32Array(256), new Uint8Array(256)];
+  for (let byte = 0; byte < 256; byte++) {
+    const text = textOf(byte);
+    lengths[byte] = text.length;
+    for (let at = 0, word = 0; at < text.length; at++)
+      words[byte] = word |= text.charCodeAt(at) << (8 * at);
+  }
+  return { words, lengths };
+}
+
+function hexEscape(byte: number): string {
+  return `\\x${hexOf(byte, 2)}`;
+}
+
+function quoteByte(byte: number): string {
+  const isPlain = byte >= 0x20 && byte < 0x7f;
+  return ESCAPES_BY_CODE.get(byte) ?? (isPlain ? String.fromCharCode(byte) : hexEscape(byte));
 }
 
 function hexOf(value: number, digits: number): string {
   return value.toString(16).padStart(digits, "0");
+}
+
+// These tables are built at their first use, which most commands do not have.
+let hexBytes: ByteTexts | undefined;
+let quotedBytes: ByteTexts | undefined;
+/** For each code point, 1 if it is printable, -1 if not, and 0 if that was not looked up yet. */
+let printableCodes: Int8Array | undefined;
+
+function isPrintable(code: number): boolean {
+  printableCodes ??= new Int8Array(0x110000);
+  printableCodes[code] ||= /[\p{L}\p{M}\p{N}\p{P}\p{S}]/u.test(String.fromCodePoint(code)) ? 1 : -1;
+  return printableCodes[code] === 1;
+}
+
+/** Go's `%q`: in double quotes, with everything escaped that is not printable UTF-8. */
+export function quote(bytes: Uint8Array | string): string {
+  const source = typeof bytes === "string" ? bytesOfWord(bytes) : bytes;
+  return writeQuoted(new OutputBuffer(), source).take().toString();
+}
+
+export function writeQuoted(out: OutputBuffer, source: Uint8Array): OutputBuffer {
+  const { words, lengths } = (quotedBytes ??= byteTexts(quoteByte));
+  const { length } = source;
+  const target = out.ascii('"').reserve(length * ESCAPED_GROWTH_MAX);
+  const { view } = out;
+  let end = out.size;
+  for (let at = 0; at < length;) {
+    const byte = source[at] ?? 0;
+    // No sequence of several bytes begins with a lower byte.
+    const code = byte < 0xc2 ? -1 : codePointAt(source, at);
+    if (code < 0) {
+      view.setUint32(end, words[byte] ?? 0, /* littleEndian */ true);
+      end += lengths[byte] ?? 0;
+      at++;
+      continue;
+    }
+    const next = at + utf8Size(code);
+    if (isPrintable(code)) while (at < next) target[end++] = source[at++] ?? 0;
+    else end += target.write(code > 0xffff ? `\\U${hexOf(code, 8)}` : `\\u${hexOf(code, 4)}`, end);
+    at = next;
+  }
+  out.size = end;
+  return out.ascii('"');
+}
+
+/** Writes each byte as `\xNN`. */
+export function writeHex(out: OutputBuffer, source: Uint8Array): OutputBuffer {
+  const { words } = (hexBytes ??= byteTexts(hexEscape));
+  const { length } = source;
+  out.reserve(4 * length);
+  const { view, size } = out;
+  for (let at = 0; at < length; at++)
+    view.setUint32(size + 4 * at, words[source[at] ?? 0] ?? 0, /* littleEndian */ true);
+  out.size += 4 * length;
+  return out;
 }
 
 /** The bytes of a Go string in double quotes or backquotes. Null if the text is not one. */

@@ -1,8 +1,6 @@
 /**
  * Formats the responses of the KV service in two of etcdctl's output formats: the functions `simple…` are for
  * `--write-out=simple`, and the functions `fields…` for `--write-out=fields`.
- *
- * Keys and values may be any bytes, so the text is latin1: one character for each byte.
  */
 import { bytesOfWord } from "../../../src/base/words.ts";
 import type {
@@ -15,7 +13,8 @@ import type {
 import type { KeyValue } from "../../../src/api/gen/mvcc.ts";
 import { hex16 } from "../../../src/base/hex.ts";
 import { headerFields } from "./context.ts";
-import { quote } from "./go-text.ts";
+import { writeHex, writeQuoted } from "./go-text.ts";
+import type { OutputBuffer, Pieces } from "./output-buffer.ts";
 
 export interface KvStyle {
   readonly isHex: boolean;
@@ -23,13 +22,9 @@ export interface KvStyle {
   readonly isKeyOnly?: boolean;
 }
 
-function rawText(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString("latin1");
-}
-
-/** Returns the bytes of `text` as latin1 text, so that it can be joined with the other text of this file. */
+/** Returns the bytes of `text` as latin1 text, one character for each byte, so that it can be joined with keys. */
 export function toLatin1(text: string): string {
-  return rawText(bytesOfWord(text));
+  return bytesOfWord(text).toString("latin1");
 }
 
 /** The bytes of latin1 text. */
@@ -37,99 +32,152 @@ export function bytesOf(text: string): Buffer {
   return Buffer.from(text, "latin1");
 }
 
-function hexText(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join("");
+function simpleLine(out: OutputBuffer, bytes: Uint8Array, { isHex }: KvStyle): void {
+  (isHex ? writeHex(out, bytes) : out.raw(bytes)).ascii("\n");
 }
 
-export function simpleRow(row: KeyValue, style: KvStyle): string {
-  const text = style.isHex ? hexText : rawText;
-  const key = style.isValueOnly ? "" : `${text(row.key)}\n`;
-  return style.isKeyOnly === true ? key : `${key}${text(row.value)}\n`;
+export function simpleRow(out: OutputBuffer, row: KeyValue | null, style: KvStyle): void {
+  if (row === null) return;
+  if (!style.isValueOnly) simpleLine(out, row.key, style);
+  if (style.isKeyOnly !== true) simpleLine(out, row.value, style);
 }
 
-function simpleRows(rows: readonly KeyValue[], style: KvStyle): string {
-  return rows.map((row) => simpleRow(row, style)).join("");
-}
-
-export function simpleRange(answer: RangeResponse, style: KvStyle): string {
-  return simpleRows(answer.kvs, style);
-}
-
-export function simplePut(answer: PutResponse, style: KvStyle): string {
-  return `OK\n${answer.prevKv === null ? "" : simpleRow(answer.prevKv, style)}`;
-}
-
-export function simpleDelete(answer: DeleteRangeResponse, style: KvStyle): string {
-  return `${answer.deleted}\n${simpleRows(answer.prevKvs, style)}`;
-}
-
-export function simpleTxn(answer: TxnResponse, style: KvStyle): string {
-  const parts = answer.responses.map((one) => `\n${simpleOp(one, style)}`);
-  return `${answer.succeeded ? "SUCCESS" : "FAILURE"}\n${parts.join("")}`;
-}
-
-function simpleOp({ response }: ResponseOp, style: KvStyle): string {
-  switch (response?.kind) {
-    case "responseRange":
-      return simpleRange(response.value, style);
-    case "responsePut":
-      return simplePut(response.value, style);
-    case "responseDeleteRange":
-      return simpleDelete(response.value, style);
-    case "responseTxn":
-      return simpleTxn(response.value, style);
-    default:
-      return "";
+export function* simpleRows(out: OutputBuffer, rows: readonly KeyValue[], style: KvStyle): Pieces {
+  for (const row of rows) {
+    simpleRow(out, row, style);
+    if (out.isFull) yield out.take();
   }
 }
 
-export function fieldsRow(prefix: string, row: KeyValue, isHex: boolean): string {
-  const lines = [
-    `"${prefix}Key" : ${quote(row.key)}`,
-    `"${prefix}CreateRevision" : ${row.createRevision}`,
-    `"${prefix}ModRevision" : ${row.modRevision}`,
-    `"${prefix}Version" : ${row.version}`,
-    `"${prefix}Value" : ${quote(row.value)}`,
-    `"${prefix}Lease" : ${isHex ? hex16(row.lease) : row.lease}`,
-  ];
-  return `${lines.join("\n")}\n`;
+export function simplePut(out: OutputBuffer, { prevKv }: PutResponse, style: KvStyle): Pieces {
+  return simpleRows(out.ascii("OK\n"), prevKv === null ? [] : [prevKv], style);
+}
+
+export function simpleDelete(
+  out: OutputBuffer,
+  answer: DeleteRangeResponse,
+  style: KvStyle,
+): Pieces {
+  return simpleRows(out.ascii(`${answer.deleted}\n`), answer.prevKvs, style);
+}
+
+export function* simpleTxn(out: OutputBuffer, answer: TxnResponse, style: KvStyle): Pieces {
+  out.ascii(answer.succeeded ? "SUCCESS\n" : "FAILURE\n");
+  for (const one of answer.responses) yield* simpleOp(out.ascii("\n"), one, style);
+}
+
+function simpleOp(
+  out: OutputBuffer,
+  { response }: ResponseOp,
+  style: KvStyle,
+): Iterable<Uint8Array> {
+  switch (response?.kind) {
+    case "responseRange":
+      return simpleRows(out, response.value.kvs, style);
+    case "responsePut":
+      return simplePut(out, response.value, style);
+    case "responseDeleteRange":
+      return simpleDelete(out, response.value, style);
+    case "responseTxn":
+      return simpleTxn(out, response.value, style);
+    default:
+      return [];
+  }
+}
+
+/** The text before each field of a row. */
+function labelsOf(prefix: string): Readonly<Record<keyof KeyValue, string>> {
+  return {
+    key: `"${prefix}Key" : `,
+    createRevision: `\n"${prefix}CreateRevision" : `,
+    modRevision: `\n"${prefix}ModRevision" : `,
+    version: `\n"${prefix}Version" : `,
+    value: `\n"${prefix}Value" : `,
+    lease: `\n"${prefix}Lease" : `,
+  };
+}
+
+const LABELS = { "": labelsOf(""), Prev: labelsOf("Prev") };
+type Prefix = keyof typeof LABELS;
+
+export function fieldsRow(
+  out: OutputBuffer,
+  prefix: Prefix,
+  row: KeyValue | null,
+  isHex: boolean,
+): void {
+  if (row === null) return;
+  const labels = LABELS[prefix];
+  writeQuoted(out.ascii(labels.key), row.key);
+  out.ascii(labels.createRevision).ascii(`${row.createRevision}`);
+  out.ascii(labels.modRevision).ascii(`${row.modRevision}`);
+  out.ascii(labels.version).ascii(`${row.version}`);
+  writeQuoted(out.ascii(labels.value), row.value);
+  out
+    .ascii(labels.lease)
+    .ascii(isHex ? hex16(row.lease) : `${row.lease}`)
+    .ascii("\n");
+}
+
+function* fieldsRows(
+  out: OutputBuffer,
+  prefix: Prefix,
+  rows: readonly KeyValue[],
+  isHex: boolean,
+): Pieces {
+  for (const row of rows) {
+    fieldsRow(out, prefix, row, isHex);
+    if (out.isFull) yield out.take();
+  }
 }
 
 function optionalHeader(header: RangeResponse["header"], isHex: boolean): string {
   return header === null ? "" : headerFields(header, isHex);
 }
 
-export function fieldsRange(answer: RangeResponse, isHex: boolean): string {
-  const rows = answer.kvs.map((row) => fieldsRow("", row, isHex)).join("");
-  return `${optionalHeader(answer.header, isHex)}${rows}"More" : ${answer.more}\n"Count" : ${answer.count}\n`;
+export function* fieldsRange(out: OutputBuffer, answer: RangeResponse, isHex: boolean): Pieces {
+  yield* fieldsRows(out.ascii(optionalHeader(answer.header, isHex)), "", answer.kvs, isHex);
+  out.ascii(`"More" : ${answer.more}\n"Count" : ${answer.count}\n`);
 }
 
-export function fieldsPut(answer: PutResponse, isHex: boolean): string {
-  const previous = answer.prevKv === null ? "" : fieldsRow("Prev", answer.prevKv, isHex);
-  return `${optionalHeader(answer.header, isHex)}${previous}`;
+export function fieldsPut(
+  out: OutputBuffer,
+  { header, prevKv }: PutResponse,
+  isHex: boolean,
+): Pieces {
+  out.ascii(optionalHeader(header, isHex));
+  return fieldsRows(out, "Prev", prevKv === null ? [] : [prevKv], isHex);
 }
 
-export function fieldsDelete(answer: DeleteRangeResponse, isHex: boolean): string {
-  const rows = answer.prevKvs.map((row) => fieldsRow("Prev", row, isHex)).join("");
-  return `${optionalHeader(answer.header, isHex)}"Deleted" : ${answer.deleted}\n${rows}`;
+export function fieldsDelete(
+  out: OutputBuffer,
+  answer: DeleteRangeResponse,
+  isHex: boolean,
+): Pieces {
+  out.ascii(`${optionalHeader(answer.header, isHex)}"Deleted" : ${answer.deleted}\n`);
+  return fieldsRows(out, "Prev", answer.prevKvs, isHex);
 }
 
-export function fieldsTxn(answer: TxnResponse, isHex: boolean): string {
-  const parts = answer.responses.map((one) => fieldsOp(one, isHex));
-  return `${optionalHeader(answer.header, isHex)}"Succeeded" : ${answer.succeeded}\n${parts.join("")}`;
+export function* fieldsTxn(out: OutputBuffer, answer: TxnResponse, isHex: boolean): Pieces {
+  out.ascii(`${optionalHeader(answer.header, isHex)}"Succeeded" : ${answer.succeeded}\n`);
+  for (const one of answer.responses) yield* fieldsOp(out, one, isHex);
 }
 
-function fieldsOp({ response }: ResponseOp, isHex: boolean): string {
+function fieldsOp(
+  out: OutputBuffer,
+  { response }: ResponseOp,
+  isHex: boolean,
+): Iterable<Uint8Array> {
   switch (response?.kind) {
     case "responseRange":
-      return fieldsRange(response.value, isHex);
+      return fieldsRange(out, response.value, isHex);
     case "responsePut":
-      return fieldsPut(response.value, isHex);
+      return fieldsPut(out, response.value, isHex);
     case "responseDeleteRange":
-      return fieldsDelete(response.value, isHex);
+      return fieldsDelete(out, response.value, isHex);
     case "responseTxn":
-      return fieldsTxn(response.value, isHex);
+      return fieldsTxn(out, response.value, isHex);
     default:
-      return "";
+      return [];
   }
 }

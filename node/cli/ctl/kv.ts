@@ -10,7 +10,7 @@ import { columnsOf } from "../../../src/base/terminal-text.ts";
 import { CompactedError } from "../../../src/client/error.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { printable } from "../../../src/reports/report.ts";
-import { type Context, command } from "./context.ts";
+import { type Context, command, type Shown } from "./context.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
 import { FIELD_FORMATS, formatOf } from "./globals.ts";
 import { parseInt64, quote } from "./go-text.ts";
@@ -23,25 +23,24 @@ import {
   putRequestOf,
 } from "./kv-requests.ts";
 import {
-  bytesOf,
   fieldsDelete,
   fieldsPut,
   fieldsRange,
   simpleDelete,
   simplePut,
-  simpleRange,
+  simpleRows,
 } from "./kv-text.ts";
 import { readValue } from "./too-large.ts";
 
 /** How long `del KEY RANGE_END` waits without --range, so that the user can interrupt it. */
 const DELETE_DELAY_MS = 2_000;
 
-export function showRange(ctl: Context, answer: RangeResponse, isValueOnly = false): void {
-  ctl.show({
+export function shownRange({ isHex }: Context, answer: RangeResponse, isValueOnly = false): Shown {
+  return {
     message: ["RangeResponse", answer],
-    simple: () => bytesOf(simpleRange(answer, { isHex: ctl.isHex, isValueOnly })),
-    fields: () => fieldsRange(answer, ctl.isHex),
-  });
+    simple: (out) => simpleRows(out, answer.kvs, { isHex, isValueOnly }),
+    fields: (out) => fieldsRange(out, answer, isHex),
+  };
 }
 
 async function showDecoded(
@@ -72,17 +71,16 @@ async function previewDelete(ctl: Context, request: DeleteRangeRequest): Promise
   const shown = (bytes: Uint8Array): Uint8Array =>
     isEscaped ? Buffer.from(printable(bytes)) : bytes;
   const prevKvs = kvs.map((row) => ({ ...row, key: shown(row.key), value: shown(row.value) }));
-  showDelete(ctl, { header, deleted: count, prevKvs }, !prevKv);
+  await ctl.showLarge(shownDelete(ctl, { header, deleted: count, prevKvs }, !prevKv));
   ctl.warn(`Dry run: ${count} ${count === 1 ? "key" : "keys"} would be deleted.`);
 }
 
-function showDelete(ctl: Context, answer: DeleteRangeResponse, isKeyOnly = false): void {
-  ctl.show({
+function shownDelete({ isHex }: Context, answer: DeleteRangeResponse, isKeyOnly = false): Shown {
+  return {
     message: ["DeleteRangeResponse", answer],
-    simple: () =>
-      bytesOf(simpleDelete(answer, { isHex: ctl.isHex, isValueOnly: false, isKeyOnly })),
-    fields: () => fieldsDelete(answer, ctl.isHex),
-  });
+    simple: (out) => simpleDelete(out, answer, { isHex, isValueOnly: false, isKeyOnly }),
+    fields: (out) => fieldsDelete(out, answer, isHex),
+  };
 }
 
 async function waitBeforeDelete(ctl: Context): Promise<void> {
@@ -133,7 +131,7 @@ export const KV_COMMANDS = [
       });
       const { decode, "print-value-only": isValueOnly, "show-secrets": showsSecrets } = ctl.flags;
       if (decode) await showDecoded(ctl, answer, isValueOnly, showsSecrets);
-      else showRange(ctl, answer, isValueOnly);
+      else await ctl.showLarge(shownRange(ctl, answer, isValueOnly));
     },
   }),
   command({
@@ -153,8 +151,8 @@ export const KV_COMMANDS = [
       const answer = await (await ctl.client()).call(KV.put, request, "write");
       ctl.show({
         message: ["PutResponse", answer],
-        simple: () => bytesOf(simplePut(answer, { isHex: ctl.isHex, isValueOnly: false })),
-        fields: () => fieldsPut(answer, ctl.isHex),
+        simple: (out) => simplePut(out, answer, { isHex: ctl.isHex, isValueOnly: false }),
+        fields: (out) => fieldsPut(out, answer, ctl.isHex),
       });
     },
   }),
@@ -188,7 +186,7 @@ export const KV_COMMANDS = [
         await waitBeforeDelete(ctl);
       }
       const answer = await (await ctl.client()).call(KV.deleteRange, request, "write");
-      showDelete(ctl, answer);
+      await ctl.showLarge(shownDelete(ctl, answer));
       if (ctl.io.isTerminal && ctl.flags.prefix && answer.deleted > 0 && answer.header !== null)
         ctl.warn(
           `Until the next compaction, undo with --prefix --revision=${answer.header.revision - 1} brings the keys back.`,

@@ -11,7 +11,7 @@ import { actsAsEtcdTool } from "../../base/runtime/program.ts";
 import { type Context, command } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { FIELD_FORMATS } from "./globals.ts";
-import { showRange } from "./kv.ts";
+import { shownRange } from "./kv.ts";
 import { runProgram } from "./program.ts";
 
 /** The TTL of a candidate's lease, as in etcdctl. */
@@ -26,7 +26,7 @@ async function showKey(
 ): Promise<void> {
   const answer = await client.call(KV.range, toRangeRequest(key), "read");
   if (answer.kvs.length === 0) throw new CtlError(Exit.error, missingMessage);
-  showRange(ctl, answer);
+  ctl.show(shownRange(ctl, answer));
 }
 
 /** Resolves when either signal is aborted. */
@@ -81,7 +81,7 @@ async function observe(ctl: Context, client: Client, name: string): Promise<void
   const { signal } = ctl.io;
   for await (const { key } of client.election(name).observe({ signal })) {
     const answer = await client.call(KV.range, toRangeRequest(key), "read");
-    if (answer.kvs.length > 0) showRange(ctl, answer);
+    if (answer.kvs.length > 0) ctl.show(shownRange(ctl, answer));
   }
   if (!signal.aborted) throw new CtlError(Exit.error, "elect: observer lost");
 }

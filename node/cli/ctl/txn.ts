@@ -25,7 +25,7 @@ import {
   getRequest,
   putRequestOf,
 } from "./kv-requests.ts";
-import { bytesOf, fieldsTxn, simpleTxn } from "./kv-text.ts";
+import { fieldsTxn, simpleTxn } from "./kv-text.ts";
 import { rejectExtraArguments } from "./strictness.ts";
 
 const RESULTS_BY_OPERATOR: ReadonlyMap<string, number> = new Map([
@@ -189,10 +189,10 @@ export const TXN_COMMAND = command({
       { compare, success, failure },
       callKindOf(success, failure),
     );
-    ctl.show({
+    await ctl.showLarge({
       message: ["TxnResponse", answer],
-      simple: () => bytesOf(simpleTxn(answer, { isHex: ctl.isHex, isValueOnly: false })),
-      fields: () => fieldsTxn(answer, ctl.isHex),
+      simple: (out) => simpleTxn(out, answer, { isHex: ctl.isHex, isValueOnly: false }),
+      fields: (out) => fieldsTxn(out, answer, ctl.isHex),
     });
   },
 });

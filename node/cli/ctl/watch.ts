@@ -3,9 +3,7 @@
  * to start from standard input.
  */
 import { bytesOfWord } from "../../../src/base/words.ts";
-import type { WatchResponse } from "../../../src/api/gen/watch.ts";
-import { EventType } from "../../../src/api/gen/mvcc.ts";
-import type { Event, KeyValue as WireKeyValue } from "../../../src/api/gen/mvcc.ts";
+import { type Event, EventType } from "../../../src/api/gen/mvcc.ts";
 import { encodeWatchResponse, watchResponse } from "../../../src/api/gen/watch.ts";
 import type { Client, KeyRange, Watch, WatchBatch } from "../../../src/client/client.ts";
 import * as flag from "../../../src/process/flag.ts";
@@ -14,9 +12,9 @@ import { type Context, command, headerFields } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { type Line, parseLine } from "./flags.ts";
 import { FIELD_FORMATS } from "./globals.ts";
-import { messageJson } from "./go-json.ts";
+import { writeJson, writeList } from "./go-json.ts";
 import { quote, splitLine } from "./go-text.ts";
-import { bytesOf, fieldsRow, simpleRow } from "./kv-text.ts";
+import { fieldsRow, simpleRow } from "./kv-text.ts";
 import { runProgram } from "./program.ts";
 import { rejectExtraArguments } from "./strictness.ts";
 
@@ -89,35 +87,40 @@ async function printChanges(
   }
 }
 
-/** Prints the batch as etcdctl does, in the output format that the user has chosen. */
-function showBatch(ctl: Context, batch: WatchBatch): void {
-  const events = batch.events.map(toWire);
-  const response: WatchResponse = watchResponse({ header: batch.header, events });
-  const style = { isHex: ctl.isHex, isValueOnly: false };
-  const rows = (event: Event): readonly WireKeyValue[] =>
-    [event.prevKv, event.kv].filter((row) => row !== null);
-  const typeOf = (event: Event): string => (event.type === EventType.put ? "PUT" : "DELETE");
-  const simpleText = (event: Event): string => {
-    const shown = rows(event).map((row) => simpleRow(row, style));
-    return `${typeOf(event)}\n${shown.join("")}`;
-  };
-  const fieldsText = (event: Event): string => {
-    const shown = rows(event).map((row) =>
-      fieldsRow(row === event.kv ? "" : "Prev", row, ctl.isHex),
-    );
-    return `"Type" : ${typeOf(event)}\n${shown.join("")}`;
-  };
+/**
+ * Prints the batch as etcdctl does, in the output format that the user has chosen. It does not wait for a slow reader, because
+ * the watch could then fall behind a compaction.
+ */
+function showBatch(ctl: Context, { header, events: changes }: WatchBatch): void {
+  const events = changes.map(toWire);
+  const { isHex } = ctl;
+  const style = { isHex, isValueOnly: false };
+  const typeOf = (event: Event): string => (event.type === EventType.put ? "PUT\n" : "DELETE\n");
   ctl.show({
-    simple: () => bytesOf(events.map(simpleText).join("")),
-    fields: () => headerFields(batch.header, ctl.isHex) + events.map(fieldsText).join(""),
-    // etcdctl prints the response type of its Go client, whose field names differ from those of the protocol's message.
-    json: () => {
-      const all = events.map((event) => messageJson("Event", event)).join(",");
-      const list = events.length === 0 ? "null" : `[${all}]`;
-      const header = messageJson("ResponseHeader", batch.header);
-      return `{"Header":${header},"Events":${list},"CompactRevision":0,"Canceled":false,"Created":false}`;
+    *simple(out) {
+      for (const event of events) {
+        simpleRow(out.ascii(typeOf(event)), event.prevKv, style);
+        simpleRow(out, event.kv, style);
+        if (out.isFull) yield out.take();
+      }
     },
-    protobuf: () => encodeWatchResponse(response),
+    *fields(out) {
+      out.ascii(headerFields(header, isHex));
+      for (const event of events) {
+        fieldsRow(out.ascii('"Type" : ').ascii(typeOf(event)), "Prev", event.prevKv, isHex);
+        fieldsRow(out, "", event.kv, isHex);
+        if (out.isFull) yield out.take();
+      }
+    },
+    // etcdctl prints the response type of its Go client, whose field names differ from those of the protocol's message.
+    *json(out) {
+      yield* writeJson(out.ascii('{"Header":'), "ResponseHeader", header);
+      out.ascii(',"Events":');
+      if (events.length === 0) out.ascii("null");
+      else yield* writeList(out, "Event", events);
+      out.ascii(',"CompactRevision":0,"Canceled":false,"Created":false}');
+    },
+    protobuf: () => Buffer.from(encodeWatchResponse(watchResponse({ header, events }))),
   });
 }
 

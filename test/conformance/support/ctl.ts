@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { PassThrough, Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
 import { run as runCtl } from "../../../node/cli/ctl/ctl.ts";
 import { type CtlTool, type Step, transcript } from "./script.ts";
 import { commandOf } from "../../support/cluster.ts";
@@ -13,6 +14,7 @@ const COMMAND = [...commandOf("quorate"), "ctl"];
 /** Runs a command in this process, which is much faster than starting Node for each. */
 async function runHere(args: readonly string[], stdin: string): Promise<Finished> {
   const [stdout, stderr] = [new PassThrough(), new PassThrough()];
+  const [out, err] = [buffer(stdout), buffer(stderr)];
   const code = await runCtl(args, {
     stdin: Readable.from([Buffer.from(stdin)]),
     stdout,
@@ -21,8 +23,9 @@ async function runHere(args: readonly string[], stdin: string): Promise<Finished
     environment: process.env,
     signal: new AbortController().signal,
   });
-  const textOf = (stream: PassThrough): string => String(stream.read(stream.readableLength) ?? "");
-  return { code, stdout: textOf(stdout), stderr: textOf(stderr) };
+  stdout.end();
+  stderr.end();
+  return { code, stdout: String(await out), stderr: String(await err) };
 }
 
 export const QUORATE_CTL: CtlTool = { command: COMMAND, run: runHere };

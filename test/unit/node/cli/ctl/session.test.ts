@@ -4,8 +4,10 @@ import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Readable, Writable } from "node:stream";
 import { after, before, describe, it } from "node:test";
 import { ENDED_BY_SIGNAL } from "../../../../../node/cli/base/command-io.ts";
+import { run } from "../../../../../node/cli/ctl/ctl.ts";
 import { Cluster, refusingEndpoint } from "../../../../support/cluster.ts";
 import { syncsOf } from "../../../../support/syncs.ts";
 import { until } from "../../../../support/tools.ts";
@@ -217,5 +219,45 @@ describe("quorate ctl", () => {
     assert.match(json.stdout, /^\{"header"/);
     const simple = await command(["ctl", endpoints, "get", "k", "-w", "simple"], { environment });
     assert.equal(simple.stdout, "");
+  });
+
+  function runInto(line: string, stdout: Writable, signal = new AbortController().signal) {
+    const environment = { ETCDCTL_ENDPOINTS: cluster.member(0).endpoint };
+    const streams = { stdin: Readable.from([]), stdout, stderr: process.stderr };
+    return run(line.split(" "), { ...streams, isTerminal: false, environment, signal });
+  }
+
+  it("formats a large range no faster than it is read", async () => {
+    for (let at = 0; at < 20; at++) await expectOutput(`put large/${at}`, "OK\n", "x".repeat(2e5));
+    for (const format of ["simple", "simple --hex", "fields", "json"]) {
+      let [total, waitingMax] = [0, 0];
+      const stdout = new Writable({
+        write(chunk, _, done) {
+          total += chunk.length;
+          setImmediate(() => {
+            waitingMax = Math.max(waitingMax, stdout.writableLength);
+            done();
+          });
+        },
+      });
+      assert.equal(await runInto(`get large/ --prefix -w ${format}`, stdout), 0);
+      await new Promise((resolve) => stdout.end(resolve));
+      assert.ok(total > 4e6 && waitingMax < total / 4, `${format}: ${waitingMax} of ${total}`);
+    }
+  });
+
+  it("does not change the output of a watch while it waits for its reader", async () => {
+    const { header } = JSON.parse((await ctl("put kept first -w json")).stdout);
+    const chunks: Buffer[] = [];
+    const stdout = new Writable({ write: (chunk, _, done) => done(void chunks.push(chunk)) });
+    const stop = new AbortController();
+    const line = `watch kept --rev=${header.revision} -w protobuf`;
+    const watching = runInto(line, stdout, stop.signal);
+    await until("the first event", 20_000, () => chunks.length === 1);
+    await ctl("put kept second");
+    await until("the second event", 20_000, () => chunks.length === 2);
+    stop.abort();
+    await watching;
+    assert.match(Buffer.concat(chunks).toString(), /first.*second/s);
   });
 });

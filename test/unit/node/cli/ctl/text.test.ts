@@ -1,10 +1,12 @@
 /** `quorate ctl` formats and parses text like Go. */
 import assert from "node:assert/strict";
+import { isUtf8 } from "node:buffer";
 import { describe, it } from "node:test";
+import * as fc from "fast-check";
 import { CompareResult, CompareTarget } from "../../../../../src/api/gen/kv.ts";
 import { hex16 } from "../../../../../src/base/hex.ts";
 import { durationText } from "../../../../../src/base/time-text.ts";
-import { bytesOfWord } from "../../../../../src/base/words.ts";
+import { bytesOfWord, wordOf } from "../../../../../src/base/words.ts";
 import { findCommand } from "../../../../../src/process/command.ts";
 import * as flag from "../../../../../src/process/flag.ts";
 import { GLOBAL_FLAGS } from "../../../../../node/cli/ctl/globals.ts";
@@ -42,6 +44,24 @@ describe("quote and unquote", () => {
     for (const bad of ['"open', "bare", String.raw`"\q"`, ""]) assert.equal(unquote(bad), null);
     for (const escape of ["400", "ud800", "U00110000", "UFFFFFFFF"])
       assert.equal(unquote(`"\\${escape}"`), null, escape);
+  });
+
+  it("keep any bytes, and tell UTF-8 from other bytes as Node does", () => {
+    // The bytes at which the rules of UTF-8 change.
+    const edges = [
+      0, 0x7f, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc1, 0xc2, 0xe0, 0xed, 0xf0, 0xf4, 0xf8,
+    ];
+    const part = fc.oneof(
+      fc.array(fc.constantFrom(...edges), { maxLength: 4 }).map((bytes) => Buffer.from(bytes)),
+      fc.string({ unit: "binary", maxLength: 3 }).map((text) => Buffer.from(text)),
+    );
+    const property = fc.property(fc.array(part, { maxLength: 3 }), (parts) => {
+      const bytes = Buffer.concat(parts);
+      assert.deepEqual(unquote(quote(bytes)), bytes);
+      assert.deepEqual(bytesOfWord(wordOf(bytes)), bytes);
+      assert.equal(wordOf(bytes).isWellFormed(), isUtf8(bytes));
+    });
+    fc.assert(property, { numRuns: 5_000, seed: 1 });
   });
 
   it("split a line into words, including quoted ones and bytes that are not UTF-8", () => {
