@@ -11,11 +11,18 @@ import { fileURLToPath } from "node:url";
 import { notTextMessage } from "../src/base/words.ts";
 import { exactArguments, exactEnvironment } from "../src/process/exact-words.ts";
 import { endOnUnhandledSignals } from "../src/process/first-process.ts";
+import type * as Frequent from "./cli/frequent.ts";
 import { commandFirst } from "./cli/is-command.ts";
+import { loadCachedScript } from "./base/runtime/cached-script.ts";
 import { ignoreUnusedSignals } from "./base/runtime/end-signals.ts";
-import { NO_WARNINGS, V8_FLAGS } from "./base/runtime/node-flags.ts";
+import { NO_WARNINGS, resetV8Flags, V8_FLAGS } from "./base/runtime/node-flags.ts";
 import { programOf } from "./base/runtime/program.ts";
 import { ownArguments } from "./base/runtime/restart-process.ts";
+
+/** The script of the frequent commands, and their first words. Defined only in a bundle: see tooling/build/quick-start.ts. */
+declare const FREQUENT_SCRIPT:
+  | { readonly name: string; readonly words: readonly string[] }
+  | undefined;
 
 /** The environment variable that marks a process which has already restarted itself. */
 const RESTARTED_VARIABLE = "QUORATE_RUNTIME";
@@ -148,6 +155,18 @@ function compileCache(): string | null {
   }
 }
 
+/** Runs the command and returns true, if it is one of the frequent commands of `ctl`. */
+async function maybeRunFrequent(line: readonly string[]): Promise<boolean> {
+  if (program !== "etcdctl" && (program === "etcdutl" || line[0] !== "ctl")) return false;
+  if (typeof FREQUENT_SCRIPT === "object") {
+    const { name, words } = FREQUENT_SCRIPT;
+    if (!line.some((word) => words.includes(word))) return false;
+    resetV8Flags();
+    return await (loadCachedScript(name) as typeof Frequent).maybeRun(line);
+  }
+  return await (await import("./cli/frequent.ts")).maybeRun(line);
+}
+
 endOnUnhandledSignals();
 ignoreUnusedSignals();
 const program = programOf();
@@ -160,8 +179,8 @@ if (commandArgs !== null) {
   // Most of a command's time is spent on compiling its modules.
   const cache = compileCache();
   if (cache !== null) enableCompileCache(cache);
-  const { main } = await import("./cli/run-command.ts");
-  await main(commandArgs);
+  const hasRun = await maybeRunFrequent(commandArgs);
+  if (!hasRun) await (await import("./cli/run-command.ts")).main(commandArgs);
 } else {
   await exitIfSettingIsNotText();
   restartTuned();

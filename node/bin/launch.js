@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import { checkNode } from "./check-node.js";
 
 /**
@@ -7,6 +6,8 @@ import { checkNode } from "./check-node.js";
  */
 export async function launch(name, folder, oldestNode) {
   checkNode(name, oldestNode);
+  // An `import` would also load the parts of this module that Node loads on demand.
+  const { existsSync } = process.getBuiltinModule("node:fs");
   const source = new URL(`../../${folder}/main.ts`, import.meta.url);
   await import(existsSync(source) ? source.href : `../../dist/bin/${name}.js`);
 }

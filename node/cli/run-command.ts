@@ -1,12 +1,7 @@
-/** Runs a command, such as `quorate ctl get`, in a process that is not a member. Handles signals, output, and the exit code. */
-import { isSea } from "node:sea";
-import type { Writable } from "node:stream";
-import { QuorateError } from "../../src/base/errors.ts";
-import { exactEnvironment } from "../../src/process/exact-words.ts";
-import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
-import { type CommandIo, ENDED_BY_SIGNAL, type RunCommand } from "./base/command-io.ts";
-import { endBySignal, type EndSignal, onEndSignal } from "../base/runtime/end-signals.ts";
+/** Runs any command, such as `quorate snapshot save`, in a process that is not a member. */
 import { type Program, programOf } from "../base/runtime/program.ts";
+import type { RunCommand } from "./base/command-io.ts";
+import { runInProcess } from "./in-process.ts";
 
 /** Loads the commands for each name under which the executable can be started. */
 const PROGRAMS: Readonly<Record<Program, () => Promise<RunCommand>>> = {
@@ -16,52 +11,6 @@ const PROGRAMS: Readonly<Record<Program, () => Promise<RunCommand>>> = {
   etcdutl: async () => (await import("./ctl/etcdutl.ts")).run,
 };
 
-const EXIT_FAILURE = 1;
-/**
- * Signals within this time after the first one count as the same Ctrl-C, because npm forwards a signal that the terminal has also
- * sent to this process. A later signal is a second Ctrl-C, which ends the process without waiting for the cleanup.
- */
-const SAME_SIGNAL_MS = 1_000;
-
 export async function main(args: readonly string[]): Promise<void> {
-  ensurePromptExit();
-  // Deprecation warnings come from libraries. A user can do nothing about them.
-  process.noDeprecation ||= true;
-  const abort = new AbortController();
-  let received: { readonly signal: EndSignal; readonly atMs: number } | null = null;
-  onEndSignal((signal) => {
-    if (received === null) {
-      received = { signal, atMs: performance.now() };
-      abort.abort(new QuorateError("cancelled", `ended by ${signal}`));
-    } else if (performance.now() - received.atMs > SAME_SIGNAL_MS) endBySignal(signal);
-  });
-  // The output may be closed early, as in `quorate … | head`.
-  process.stdout.on("error", () => process.exit(EXIT_FAILURE));
-  process.stderr.on("error", () => process.exit(EXIT_FAILURE));
-  const io: CommandIo = {
-    stdin: process.stdin,
-    stdout: process.stdout,
-    stderr: process.stderr,
-    isTerminal: process.stderr.isTTY,
-    environment: exactEnvironment(),
-    signal: abort.signal,
-    ownCommand: isSea() ? [process.execPath] : process.argv.slice(0, 2),
-  };
-  const run = await PROGRAMS[programOf()]();
-  const code = await run(args, io);
-  // The end of the process would discard output that a pipe has not accepted yet.
-  await Promise.all([process.stdout, process.stderr].map(drained));
-  // An interrupted command can ask to end by the signal itself, now that it has cleaned up.
-  if (code === ENDED_BY_SIGNAL) endBySignal(signalOf(received));
-  else process.exit(code);
-}
-
-/** Returns the received signal. This is a separate function, because TypeScript does not see that a listener sets `received`. */
-function signalOf(received: { readonly signal: EndSignal } | null): EndSignal {
-  return received?.signal ?? "SIGTERM";
-}
-
-/** Resolves once all output is written, or the stream is closed. */
-function drained(stream: Writable): Promise<void> {
-  return new Promise((resolve) => void stream.write("", () => resolve()));
+  await runInProcess(async (io) => await (await PROGRAMS[programOf()]())(args, io));
 }

@@ -56,6 +56,8 @@ const CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
   "grpc.max_reconnect_backoff_ms": 1_000,
   "grpc.max_send_message_length": -1,
   "grpc.use_local_subchannel_pool": 1,
+  // Only a server of grpc-js could report these statistics.
+  "grpc.enable_channelz": 0,
   // retry.ts decides about retries.
   "grpc.enable_retries": 0,
 };

@@ -7,6 +7,9 @@ import { isSea } from "node:sea";
 import { inspect } from "node:util";
 import { postponeCollections } from "./collect-garbage.ts";
 
+/** How long `exitWhenIdle` waits for connections to close. */
+const IDLE_WAIT_MS = 20;
+
 /** Installs the listeners that make an exit prompt. Each program calls this once, before it may exit. */
 export function ensurePromptExit(): void {
   // Node prints an uncaught error only after the listeners of "exit" have returned. `abandonThreads` may never return, so it
@@ -15,7 +18,11 @@ export function ensurePromptExit(): void {
   process.on("uncaughtExceptionMonitor", (error) => {
     if (process.listenerCount("uncaughtException") === 0) unprintedError = `${inspect(error)}\n`;
   });
+  let isIdle = false;
+  process.on("beforeExit", () => (isIdle = true));
   process.on("exit", (code) => {
+    // When the event loop has ended, Node shuts V8 down before it waits for the threads, which releases them.
+    if (isIdle && code === 0) return;
     const hasDnsLookup = process.getActiveResourcesInfo().includes("GetAddrInfoReqWrap");
     if (hasDnsLookup) abandonThreads(code, unprintedError);
     // An exit can deadlock: a compiler thread that finds the heap at its limit waits until the main thread collects garbage,
@@ -23,6 +30,11 @@ export function ensurePromptExit(): void {
     // limit.
     postponeCollections();
   });
+}
+
+/** Exits with 0. If the event loop ends soon, this saves the garbage collection that `process.exit` needs. */
+export function exitWhenIdle(): void {
+  setTimeout(() => process.exit(0), IDLE_WAIT_MS).unref();
 }
 
 /**

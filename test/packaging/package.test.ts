@@ -2,7 +2,17 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  globSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -136,6 +146,36 @@ describe("the package", () => {
         kvs.map((found) => found.value.toString()),
         ["hello"],
       );
+    });
+  });
+
+  it("caches the code of the frequent commands after one has connected, and replaces a damaged cache", async () => {
+    await withPackagedMember(join(home, "data-of-ctl"), async ({ endpoint }) => {
+      const folder = mkdtempSync(join(home, "cache-"));
+      const env = { NODE_COMPILE_CACHE: folder, ETCDCTL_ENDPOINTS: endpoint };
+      const ctl = (...words: string[]) =>
+        succeed([process.execPath, launcher, "ctl", ...words], { env });
+      const caches = () => globSync(join(folder, "*/frequent-*"));
+      await ctl("get", "--help");
+      assert.deepEqual(caches(), []);
+      await ctl("put", "k", '{"a":1}');
+      const [cache, ...others] = caches();
+      assert.deepEqual(others, []);
+      const { ino, size } = statSync(cache);
+      assert.equal(await ctl("get", "k"), 'k\n{"a":1}\n');
+      assert.equal(statSync(cache).ino, ino, "V8 has accepted the cache");
+      truncateSync(cache, Math.floor(size / 2));
+      assert.match(await ctl("get", "k", "--decode"), /"a": 1/);
+      assert.ok(statSync(cache).size > size / 2);
+    });
+  });
+
+  it("has frequent commands that load Node's modules at their first use", async () => {
+    await withPackagedMember(join(home, "data-of-lock"), async ({ endpoint }) => {
+      const named = `--endpoints=${endpoint.replace("127.0.0.1", "localhost")}`;
+      const lock = [process.execPath, launcher, "ctl", named, "lock", "l", "--", "sh", "-c"];
+      const { code, stdout, stderr } = await run([...lock, "echo held; exit 7"]);
+      assert.deepEqual([code, stdout], [7, "held\n"], stderr);
     });
   });
 

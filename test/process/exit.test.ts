@@ -35,10 +35,12 @@ describe("while a thread of V8 allocates, as its compilers do", () => {
   // These flags make the start of a real program take many seconds. The tests below show that each one takes the same way out.
   for (const [how, statement, expected] of [
     ["process.exit", "process.exit(2)", 2],
+    ["exitWhenIdle", "exit.exitWhenIdle()", 0],
+    ["exitWhenIdle with a timer left", "setInterval(() => {}, 1e6); exit.exitWhenIdle()", 0],
     ["an uncaught error", "throw new Error()", 1],
   ] as const)
     it(`${how} ends the process`, async () => {
-      const script = `require("./src/process/prompt-exit.ts").ensurePromptExit(); setTimeout(() => { ${statement} }, 200)`;
+      const script = `const exit = require("./src/process/prompt-exit.ts"); exit.ensurePromptExit(); setTimeout(() => { ${statement} }, 200)`;
       const command = [process.execPath, ...flags, "--eval", script];
       const { code, stderr } = await run(command, { cwd: ROOT, timeoutMs: WAIT_MS });
       assert.equal(code, expected, stderr);
@@ -76,6 +78,12 @@ describe("while a name lookup hangs", async () => {
     const { code, stderr } = await run(command, { cwd: ROOT, env, timeoutMs: WAIT_MS });
     assert.equal(code, 1, stderr);
     assert.match(stderr, /^Error: the cause\n +at /m);
+  });
+
+  it("a command that succeeds exits with 0", async () => {
+    const command = [process.execPath, lookUp, QUORATE, "ctl", "version"];
+    const { code, stderr } = await run(command, { env, timeoutMs: WAIT_MS });
+    assert.equal(code, 0, stderr);
   });
 
   it("a command that gives up exits with its code", async () => {

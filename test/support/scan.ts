@@ -56,7 +56,7 @@ export function importsOf(text: string): string[] {
   const code = withoutComments(text);
   const patterns = [
     /\b(?:import|export)\b[^;'"`]*?\bfrom\s*["']([^"']+)["']/g,
-    /\bimport\s*["']([^"']+)["']/g,
+    /(?<![\w-])import\s*["']([^"']+)["']/g,
     /\bimport\s*\(\s*["']([^"']+)["']/g,
     /\bnew URL\(\s*["'](\.[^"']+\.ts)["']/g,
   ];

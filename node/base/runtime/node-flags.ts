@@ -25,3 +25,14 @@ export const V8_FLAGS: readonly string[] = [
   "--no-allocation-site-pretenuring",
 ];
 export const NO_WARNINGS = "--disable-warning=ExperimentalWarning";
+
+/**
+ * Takes back `V8_FLAGS` if the process was started with them, although the sizes of its heap stay. With those flags, V8 rejects
+ * the compiled code that Node ships for its own modules, and a short command takes a fifth longer.
+ */
+export function resetV8Flags(): void {
+  if (!V8_FLAGS.every((flag) => process.execArgv.includes(flag))) return;
+  const { setFlagsFromString } = process.getBuiltinModule("node:v8");
+  // Each flag turns something off, or has a number whose default is 0.
+  for (const flag of V8_FLAGS) setFlagsFromString(flag.replace("--no-", "--").replace(/=.*/, "=0"));
+}

@@ -31,24 +31,41 @@ const COMPETING_FLAGS = [
 type Load = () => Promise<readonly CtlCommand[]>;
 
 const loadKv: Load = async () => (await import("./kv.ts")).KV_COMMANDS;
+const loadLock: Load = async () => (await import("./lock.ts")).LOCK_COMMANDS;
+const loadAuth: Load = async () => (await import("./auth.ts")).AUTH_COMMANDS;
+const loadLease: Load = async () => [
+  ...(await import("./lease.ts")).LEASE_COMMANDS,
+  ...(await import("./holders.ts")).HOLDERS_COMMANDS,
+];
 
 /**
  * Scripts and probes call these commands in loops, so each starts without the modules of the other commands. A loader returns
- * every command that begins with its word.
+ * every command that begins with its word. A build puts all that they import into one script, so keep that small.
  */
 export const FREQUENT_COMMANDS: ReadonlyMap<string, Load> = new Map<string, Load>([
   ["get", loadKv],
   ["put", loadKv],
   ["del", loadKv],
   ["txn", async () => [(await import("./txn.ts")).TXN_COMMAND]],
+  ["watch", async () => [(await import("./watch.ts")).WATCH_COMMAND]],
+  ["lease", loadLease],
+  ["lock", loadLock],
+  ["elect", loadLock],
+  ["auth", loadAuth],
+  ["user", loadAuth],
+  ["role", async () => (await import("./role.ts")).ROLE_COMMANDS],
   ["member", async () => (await import("./member.ts")).MEMBER_COMMANDS],
   ["endpoint", async () => (await import("./endpoint.ts")).ENDPOINT_COMMANDS],
   ["version", async () => [(await import("./version.ts")).VERSION_COMMAND]],
 ]);
 
-export async function run(args: readonly string[], io: CommandIo): Promise<number> {
+export function frequentCommandOf(args: readonly string[]): Load | undefined {
   // With no commands to choose from, the search ends at the first word.
-  const load = FREQUENT_COMMANDS.get(findCommand(ctlWith([]), args).word ?? "");
+  return FREQUENT_COMMANDS.get(findCommand(ctlWith([]), args).word ?? "");
+}
+
+export async function run(args: readonly string[], io: CommandIo): Promise<number> {
+  const load = frequentCommandOf(args);
   const tool = load === undefined ? (await import("./commands.ts")).CTL : ctlWith(await load());
   return await runTool(tool, args, io);
 }

@@ -11,13 +11,17 @@ import { PasswordEntry } from "./password-entry.ts";
 
 export class Input {
   readonly #io: CommandIo;
-  #stdin: Readable;
+  /** Null until the input is first used. */
+  #opened: Readable | null = null;
   /** Received but not consumed yet. */
   readonly #buffered = new LineDecoder("standard input");
 
   constructor(io: CommandIo) {
     this.#io = io;
-    this.#stdin = io.stdin;
+  }
+
+  get #stdin(): Readable {
+    return (this.#opened ??= this.#io.stdin);
   }
 
   /** Yields the raw bytes of the input until it ends. On a terminal, Ctrl-D ends it. */
@@ -58,6 +62,7 @@ export class Input {
 
   /** Restores the terminal, even during a pending read. */
   close(): void {
+    if (this.#opened === null) return;
     const terminal = this.#terminal();
     if (terminal?.isRaw === true) terminal.setRawMode(false);
     this.#stdin.pause();
@@ -109,7 +114,7 @@ export class Input {
     };
     const onEnd = (): void => {
       // After Ctrl-D a terminal can be read again.
-      if (stdin instanceof ReadStream) this.#stdin = new ReadStream(0);
+      if (stdin instanceof ReadStream) this.#opened = new ReadStream(0);
       resolve(false);
     };
     const onAbort = (): void => reject(signal.reason as Error);

@@ -4,13 +4,14 @@ import { join } from "node:path";
 import type { BuildOptions, Metafile } from "esbuild";
 import { ownCommit } from "../../../src/process/commit.ts";
 
-/** The member's entry point and the scripts of its threads, by their name in a build. The paths have no file extension. */
+/** The member's entry point, and the modules that are loaded by their name in a build. The paths have no file extension. */
 export const MEMBER_SCRIPTS: Readonly<Record<string, string>> = {
   quorate: "node/main",
   "password-worker": "node/server/auth/password-worker",
   "log-writer-thread": "node/replica/storage/log-writer-thread",
   "sha256-thread": "src/process/sha256-thread",
   "value-thread": "node/console/value-thread",
+  "show-value": "src/reports/value",
 };
 
 /** The dependencies in package.json. */

@@ -5,6 +5,7 @@ import { type Plugin, build } from "esbuild";
 import { bundlePage } from "../../../console/bundle-page.ts";
 import { type Addon, LOADER, START, assetOfPackage } from "./names.ts";
 import { MANIFEST, MEMBER_SCRIPTS, ESBUILD_OPTIONS, licenses } from "../bundling.ts";
+import { quickStart, withoutBuiltinImports } from "../quick-start.ts";
 
 /**
  * Loads the program. If the program waits for something that can no longer happen, the script exits with 13, as Node does for a
@@ -77,12 +78,13 @@ export async function bundleScripts(): Promise<Scripts> {
     write: false,
   } as const;
   const unsplit = { ...common, splitting: false, banner: {}, plugins: [WITHOUT_FILES] };
+  const { script, plugin } = await quickStart();
   const program = await build({
     ...common,
     entryPoints: Object.entries(MEMBER_SCRIPTS).map(([out, path]) => ({ in: `${path}.ts`, out })),
     // Only a checkout bundles the console's page at run time. The executable has the finished page among its assets.
     external: ["*/bundle-page.ts"],
-    plugins: [WITHOUT_FILES, ON_DEMAND],
+    plugins: [WITHOUT_FILES, ON_DEMAND, plugin],
   });
   // Bundles the packages that the program still refers to by name: the on-demand ones, and those loaded through `createRequire`.
   const packages = await build({
@@ -103,7 +105,8 @@ export async function bundleScripts(): Promise<Scripts> {
   const files = [program, packages, loader].flatMap(({ outputFiles }) => outputFiles);
   return {
     assets: new Map([
-      ...files.map(({ path, text }) => [basename(path), text] as const),
+      ...files.map(({ path, text }) => [basename(path), withoutBuiltinImports(text)] as const),
+      [script.name, script.text],
       ...page.files,
       [START, START_SCRIPT],
     ]),
