@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { openAgent } from "../../node/cli/archive/serve.ts";
-import { transferOptions, captured } from "./transfer-commands.ts";
+import { openAgent, SERVE_FLAGS } from "../../node/cli/archive/serve.ts";
+import { optionsOf, scanOptions } from "../../src/backup/program.ts";
+import { captured } from "./transfer-commands.ts";
 import { runArchive } from "../../node/cli/archive/commands.ts";
 import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
 import type { Lineage } from "../../src/backup/succession.ts";
@@ -119,11 +120,14 @@ export class Archiver {
     ...flags: readonly string[]
   ): Promise<Started<ArchiveStatus>> {
     const abort = new AbortController();
-    const { agent, state, close } = await openAgent(transferOptions([...this.#run, ...flags]), {
-      time,
-      logger: this.#logger(),
-      signal: abort.signal,
-    });
+    const { agent, state, close } = await openAgent(
+      optionsOf(SERVE_FLAGS, scanOptions([...this.#run, ...flags])),
+      {
+        time,
+        logger: this.#logger(),
+        signal: abort.signal,
+      },
+    );
     const ended = agent.run().finally(close);
     const kill = async (): Promise<void> => {
       abort.abort(new Error("the test has ended"));
