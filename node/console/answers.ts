@@ -33,10 +33,10 @@ export interface Viewer {
   readonly user: string | null;
   readonly showsSecrets: boolean;
   /**
-   * Returns the shell command that gives a key the value that it had at a revision. `key` is the key's printable text. With
-   * `overwrites`, the command may replace a current value.
+   * Returns the shell command that gives a key the value that it had at a revision. `key` is the key's printable text, and
+   * `flags` are further flags of `undo`.
    */
-  readonly undoCommand: (key: string, revision: number, overwrites: boolean) => string;
+  readonly undoCommand: (key: string, revision: number, flags: readonly string[]) => string;
 }
 
 /** The objects that all requests share for as long as the server runs. */
@@ -152,10 +152,11 @@ async function listVersions(
     const overwrites = !(isDeletion && isNewest);
     // The version before a deletion may be on the next page, and its lease is then not known.
     const mayDropLease = (isDeletion ? report.versions[at + 1] : version)?.lease !== null;
-    const plain = undoCommand(report.key.text, endRevision - 1, overwrites);
-    const command = mayDropLease
-      ? plain.replace(/ undo(?= --revision=)/, "$& --drop-leases")
-      : plain;
+    const flags = [
+      ...(overwrites ? ["--overwrite"] : []),
+      ...(mayDropLease ? ["--drop-leases"] : []),
+    ];
+    const command = undoCommand(report.key.text, endRevision - 1, flags);
     return { ...version, undoCommand: command, mayDropLease };
   });
   return { ...report, versions };

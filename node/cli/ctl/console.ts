@@ -25,8 +25,8 @@ export const CONSOLE_COMMAND = command({
     const client = await ctl.client();
     const tls = tlsOf(ctl.flags, client.endpoints);
     // The console changes nothing, but shows the command that would undo a change.
-    const undoCommand = (key: string, revision: number, overwrites: boolean): string => {
-      const undo = ["undo", `--revision=${revision}`, ...(overwrites ? ["--overwrite"] : [])];
+    const undoCommand = (key: string, revision: number, flags: readonly string[]): string => {
+      const undo = ["undo", `--revision=${revision}`, ...flags];
       const operands = key.startsWith("-") ? ["--", key] : [key];
       return ctlCommandLine(ctl, client.endpoints, [...undo, ...operands]);
     };
