@@ -111,7 +111,7 @@ async function openArchive({ flags, io }: Ctl): Promise<(KeyArchive & Disposable
   if (flags.cluster !== null) {
     const { RestoringArchive } = await import("../offline/key-archive.ts");
     const since = flags.since ?? Date.now() - ARCHIVE_DEFAULT_MS;
-    return await RestoringArchive.open({ ...flags, since }, io);
+    return await RestoringArchive.open(flags, since, io);
   }
   const names = ["store-dir", "store", "s3-bucket", "path", "cluster-id"] as const;
   const given = names.find((name) => flags[name] !== null);

@@ -30,9 +30,7 @@ import { KeyReplay } from "./key-replay.ts";
 import { LogSource } from "../../server/restore/log-source.ts";
 import { monitorOf } from "./output.ts";
 
-type Flags = FlagValues<typeof STORE & typeof PLACE & typeof CLUSTER_ID> & {
-  readonly since: number;
-};
+type Flags = FlagValues<typeof STORE & typeof PLACE & typeof CLUSTER_ID>;
 
 export class RestoringArchive implements KeyArchive, Disposable {
   readonly clusterId: string | null;
@@ -41,14 +39,20 @@ export class RestoringArchive implements KeyArchive, Disposable {
   readonly #objectStore: Disposable;
   readonly #io: CommandIo;
 
-  static async open(flags: Flags, io: CommandIo): Promise<RestoringArchive> {
+  static async open(flags: Flags, sinceUnixMs: number, io: CommandIo): Promise<RestoringArchive> {
     const store = await openStore(flags);
-    return new RestoringArchive(flags, archiveIn(store, flags), store, io);
+    return new RestoringArchive(flags, sinceUnixMs, archiveIn(store, flags), store, io);
   }
 
-  private constructor(flags: Flags, archive: ArchiveStore, store: Disposable, io: CommandIo) {
+  private constructor(
+    flags: Flags,
+    sinceUnixMs: number,
+    archive: ArchiveStore,
+    store: Disposable,
+    io: CommandIo,
+  ) {
     this.clusterId = flags["cluster-id"];
-    this.sinceUnixMs = flags.since;
+    this.sinceUnixMs = sinceUnixMs;
     this.#archive = archive;
     this.#objectStore = store;
     this.#io = io;

@@ -24,9 +24,12 @@ export const UNDO_FLAGS = {
   at: momentFlag("at", null, "go back to this time"),
   overwrite: flag.boolean(
     false,
-    "also overwrite keys that were changed or recreated after the target revision, unless they have a lease",
+    "also overwrite keys that were changed or recreated after the target revision",
   ),
-  "delete-new": flag.boolean(false, "also delete keys that were created after the target revision"),
+  "delete-new": flag.boolean(
+    false,
+    "also delete keys that were created after the target revision, unless they have a lease",
+  ),
   "drop-leases": flag.boolean(
     false,
     "also bring back keys whose lease has ended; these keys get no lease and never expire",
