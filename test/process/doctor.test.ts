@@ -15,7 +15,7 @@ import { readLocks } from "../../src/reports/locks.ts";
 import { GROUPS, UNSTAGED_ALERTS } from "../support/incidents/table.ts";
 import { readRules } from "../support/monitoring.ts";
 import { Cluster, refusingEndpoint } from "../support/cluster.ts";
-import { awaitFinding, doctor } from "../support/doctor.ts";
+import { assertUnchecked, awaitFinding, doctor } from "../support/doctor.ts";
 import { issue, newAuthority, Pki } from "../support/tls.ts";
 import { run, until } from "../support/tools.ts";
 import { command } from "../support/command-io.ts";
