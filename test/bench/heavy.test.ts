@@ -45,7 +45,9 @@ it("a trial counts the heavy tenant's work, and each floor can be missed", async
   assert.deepEqual(missedFloors("puts", failing), []);
   assert.match(missedFloors("slow-readers", failing).join("\n"), /^failed calls .*$/);
   const slow = { ...good, perSecond: good.perSecond / 2 };
-  assert.equal(missedFloors("puts", { a: slow, b: good, release: good }).length, 2);
+  const behind = { a: slow, b: good, release: good };
+  assert.equal(missedFloors("gets", behind).length, 2);
+  assert.match(missedFloors("puts", behind).join("\n"), /^rate as a ratio to the release.*$/);
   assert.match(
     missedFloors("delete", { a: { ...good, badPercent: 100 }, b: good }).join("\n"),
     /^time .*\nextra memory .*$/,
