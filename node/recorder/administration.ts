@@ -40,7 +40,10 @@ export function recordAdministration(
   if (kind?.kind === "compaction" && !own) {
     const { revision } = kind.value;
     logger.info({ revision, ...origin }, "a client compacted the history");
-    if (!isReplay) events.add({ kind: "compacted", cause: "", revision, user, address });
+    if (isReplay) return;
+    const episode = events.episode({ kind: "compacted", cause: "", user, address });
+    episode.count++;
+    episode.revision = revision;
   } else if (kind?.kind === "membership") {
     const { id: peer = 0n, peerUrls = [] } = kind.value.member ?? {};
     const [usualCause, change] = assertDefined(

@@ -20,6 +20,8 @@ const REFILL_MS = 30_000;
 export const QUIET_MS = 30_000;
 /** The longest episode. A longer condition becomes several episodes, so that their figures tell when it was worst. */
 const EPISODE_MS_MAX = 600_000;
+/** The same two limits for the kinds that clients repeat on a schedule. kube-apiserver compacts every five minutes. */
+const SCHEDULED = { kinds: new Set(["compacted"]), quietMs: 900_000, episodeMsMax: 86_400_000 };
 /** Texts in events are cut to this length, because clients can choose user names of any length. */
 export const TEXT_LENGTH_MAX = 64;
 /** The length limit of a reason. It is higher than for other texts, because a reason quotes the names in certificates. */
@@ -116,7 +118,8 @@ export class EventRecord {
     const key = keyOf(fields) + subject;
     const nowMs = this.#clock.now();
     let open = this.#openEpisodes.get(key);
-    if (open === undefined || nowMs - open.openedMs >= EPISODE_MS_MAX) {
+    const msMax = SCHEDULED.kinds.has(fields.kind) ? SCHEDULED.episodeMsMax : EPISODE_MS_MAX;
+    if (open === undefined || nowMs - open.openedMs >= msMax) {
       // If `open` exists here, it has reached the maximum length. The new episode then begins no earlier than that one ends.
       const beganMs = Math.max(nowMs - heldForMs, open?.lastMs ?? -Infinity);
       this.#end(key);
@@ -163,8 +166,10 @@ export class EventRecord {
   /** Called once a second. Ends the episodes whose condition has stopped occurring, and saves the changes. */
   tick(): void {
     const nowMs = this.#clock.now();
-    for (const [key, { lastMs }] of this.#openEpisodes)
-      if (nowMs - lastMs >= QUIET_MS) this.#end(key);
+    for (const [key, { event, lastMs }] of this.#openEpisodes) {
+      const quietMs = SCHEDULED.kinds.has(event.kind) ? SCHEDULED.quietMs : QUIET_MS;
+      if (nowMs - lastMs >= quietMs) this.#end(key);
+    }
     this.#maybeSave();
   }
 

@@ -100,7 +100,7 @@ export interface EventCauses {
     | "removed"
     | "removedWhileDown"
     | "updated";
-  /** `user` at `address` has compacted the history before `revision`. Automatic compactions are not recorded. */
+  /** An episode of `count` compactions by `user` at `address`, the last at `revision`. Automatic ones are not recorded. */
   readonly compacted: "";
   /** An episode in which `user` at `address` connected with a certificate that had only `totalMs` left at `unixMs`. */
   readonly expiringCertificate: "";

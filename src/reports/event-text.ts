@@ -219,8 +219,11 @@ const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
     severity: info,
   },
   compacted: {
-    text: (event) =>
-      `The history${event.revision === 0 ? "" : ` before revision ${event.revision}`} was compacted${byCaller(event) || " by a client"}`,
+    text: (event) => {
+      const before = event.revision === 0 ? "" : ` before revision ${event.revision}`;
+      const steps = event.count > 1 ? `, in ${event.count} steps${within(event)}` : "";
+      return `The history${before} was compacted${byCaller(event) || " by a client"}${steps}`;
+    },
     severity: info,
   },
   expiringCertificate: {

@@ -150,9 +150,17 @@ describe("an administrator's change", () => {
         "The history before revision 3 was compacted by root at 127.0.0.1.",
       );
       assert.equal(new Set(texts).size, texts.length);
-      assert.equal(
-        (await textsOf(member.name, asAnn, /compacted/)).at(-1),
-        "The history was compacted by a client.",
+      await ctl("put", "k", "x", ...asRoot);
+      await ctl("compaction", "4", ...asRoot);
+      const later = await textsOf(member.name, asRoot, /compacted/);
+      assert.equal(later.length, texts.length);
+      assert.match(
+        later.at(-1) ?? "",
+        /before revision 4 was compacted by root at 127\.0\.0\.1, in 2 steps/,
+      );
+      assert.match(
+        (await textsOf(member.name, asAnn, /compacted/)).at(-1) ?? "",
+        /^The history was compacted by a client, in 2 steps/,
       );
     });
   });

@@ -79,6 +79,18 @@ describe("the record of events", () => {
     );
   });
 
+  it("needs one event a day for the compactions of kube-apiserver, and another after a pause", () => {
+    const { record, pass } = open();
+    for (const pauseMs of [...Array<number>(2 * 288).fill(300_000), 900_000]) {
+      pass(pauseMs);
+      record.episode({ kind: "compacted", cause: "", user: "kube-apiserver" }).count++;
+    }
+    assert.deepEqual(
+      record.list().map(({ count }) => count),
+      [288, 288, 1],
+    );
+  });
+
   it("counts a burst beyond its budget in one summary, and still takes other causes", () => {
     const { record } = open();
     for (let at = 0; at < 5000; at++) record.add({ kind: "leaseEnded", cause: "revoked" });
