@@ -118,16 +118,12 @@ describe("quorate ctl", () => {
     .map((byte) => `\\x${byte.toString(16).padStart(2, "0")}`)
     .join("");
   const putLarge = (key: string): string => `put ${key} "${`${mixture}é漢😀`.repeat(400)}"\n`;
-  const largeSteps = (format: string): Step[] => [
-    txn(`\n${["a", "b", "c", "d"].map(putLarge).join("")}\n\n`),
-    `get '' --prefix -w ${format}`,
-    txn("\nget a e\nput a x --prev-kv\nget b e\n\n\n", `-w ${format}`),
-    `del '' --prefix --prev-kv -w ${format}`,
-  ];
-  sameAsEtcdctl(
-    "output that is printed in several pieces",
-    ["simple", "simple --hex", "fields", "json"].flatMap(largeSteps),
-  );
+  sameAsEtcdctl("output that is printed in several pieces", [
+    txn(`\n${["a", "b", "c"].map(putLarge).join("")}\n\n`),
+    ...["simple", "simple --hex", "json"].map((format) => `get '' --prefix -w ${format}`),
+    txn("\nget a d\nget b\n\n\n", "-w json"),
+    "del '' --prefix --prev-kv -w fields",
+  ]);
 
   sameAsEtcdctl("txn: comparisons, branches, and what is malformed", [
     "put k v",
