@@ -76,7 +76,7 @@ export class TableScan {
   /**
    * Visits records until `isEnough` returns true, and then returns "paused": a later call continues the scan. Returns "replaced"
    * if a merge has deleted a table that the scan still needs, and the scan cannot continue. It also does if `areTablesValid`
-   * returns false right after the tables were listed.
+   * returns false right after the tables were listed, or after that has failed.
    */
   async run(
     isEnough: () => boolean,
@@ -97,7 +97,8 @@ export class TableScan {
         if (!hasMore) layers.shift();
       }
     } catch (error) {
-      if (codeOf(error) === "ENOENT") return "replaced";
+      const isListOutdated = this.#allLayers === null && !areTablesValid();
+      if (codeOf(error) === "ENOENT" || isListOutdated) return "replaced";
       throw error;
     }
   }

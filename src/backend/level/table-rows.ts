@@ -3,6 +3,7 @@
  * is faster than LevelDB's own iterator. The newest records are not in a table yet, so LevelDB's iterator continues after the
  * last key of the tables. That misses no record only if the records of the range were written in the order of their keys.
  */
+import { TaskQueue } from "../../base/task-queue.ts";
 import type { BackendIterator, BackendRow } from "../backend.ts";
 import { withStorageErrors } from "./errors.ts";
 import { TableScan } from "./scan.ts";
@@ -12,6 +13,8 @@ export class TableRows implements BackendIterator {
   readonly #end: Uint8Array;
   readonly #iterate: (from: Uint8Array) => BackendIterator;
   readonly #areTablesValid: () => boolean;
+  /** `close` must wait for a read, which may still open files. */
+  readonly #calls = new TaskQueue();
   #scan: TableScan;
   /** The iterator of LevelDB, which takes over when the scan of the tables has ended. */
   #levelIterator: BackendIterator | null = null;
@@ -37,7 +40,15 @@ export class TableRows implements BackendIterator {
     this.#scan = new TableScan(directory, from, end, this.#addRow);
   }
 
-  async next(rowsMax: number, bytesMax: number = Infinity): Promise<readonly BackendRow[]> {
+  next(rowsMax: number, bytesMax: number = Infinity): Promise<readonly BackendRow[]> {
+    return this.#calls.run(() => this.#read(rowsMax, bytesMax));
+  }
+
+  async close(): Promise<void> {
+    await this.#calls.run(() => Promise.all([this.#scan.close(), this.#levelIterator?.close()]));
+  }
+
+  async #read(rowsMax: number, bytesMax: number): Promise<readonly BackendRow[]> {
     const rows: BackendRow[] = (this.#batch = []);
     this.#batchBytes = 0;
     const isEnough = (): boolean => rows.length >= rowsMax || this.#batchBytes >= bytesMax;
@@ -54,14 +65,13 @@ export class TableRows implements BackendIterator {
       // all other cases, LevelDB takes over. Either one begins at the first key that the old scan has not visited.
       if (outcome === "replaced" && scan.hasPassedAnyKey)
         this.#scan = new TableScan(this.#directory, scan.resumeKey, this.#end, this.#addRow);
-      else this.#levelIterator = this.#iterate(scan.resumeKey);
+      else
+        this.#levelIterator = await withStorageErrors("read the store", async () =>
+          this.#iterate(scan.resumeKey),
+        );
     }
     if (rows.length > 0 || this.#levelIterator === null) return rows;
     return this.#levelIterator.next(rowsMax, bytesMax);
-  }
-
-  async close(): Promise<void> {
-    await Promise.all([this.#scan.close(), this.#levelIterator?.close()]);
   }
 
   readonly #addRow = (key: Uint8Array, value: Uint8Array): void => {

@@ -66,7 +66,8 @@ export class LevelView implements RecordsView {
     const tablesEnd =
       end !== null && compareBytes(end, END_OF_REVISIONS) < 0 ? end : END_OF_REVISIONS;
     // The gate has the snapshot released before a newer write can reach a table. Until then, the tables are a part of the view.
-    const areTablesValid = (): boolean => this.#cursors === null;
+    // The files of a closed store may be half deleted, which must not count as damage.
+    const areTablesValid = (): boolean => this.#cursors === null && this.#level.status === "open";
     return new TableRows(this.#tableDirectory, from, tablesEnd, iterate, areTablesValid);
   }
 

@@ -1,7 +1,7 @@
 // @slow
 /** Revisions that are read from LevelDB's tables while the store is in use, as compactions and snapshots read them. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readlinkSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "node:test";
@@ -137,7 +137,43 @@ describe("a long read of a view", () => {
           expected,
         );
       }),
-      runs(40),
+      { numRuns: runs(100) },
     );
   });
+
+  it("leaves no table open if it is closed during a read", async () => {
+    await put(span(1, 2001));
+    await level.flush();
+    const before = openTables();
+    const view = level.view();
+    const rows = view.iterate(new Uint8Array(), null, { isLong: true });
+    await Promise.all([rows.next(10), rows.close()]);
+    await view.close();
+    assert.deepEqual(openTables(), before);
+  });
+
+  it("reports no damage if the store is closed and deleted meanwhile, as after a snapshot from a peer", async () => {
+    await put(span(1, 2001));
+    await level.flush();
+    const view = level.view();
+    const rows = view.iterate(new Uint8Array(), null, { isLong: true });
+    await level.close();
+    for (const name of readdirSync(directory))
+      if (name !== "CURRENT") rmSync(join(directory, name));
+    await assert.rejects(rows.next(10), { code: "storage" });
+    await rows.close();
+    await view.close();
+  });
 });
+
+function openTables(): string[] {
+  return readdirSync("/proc/self/fd")
+    .flatMap((descriptor) => {
+      try {
+        return readlinkSync(`/proc/self/fd/${descriptor}`);
+      } catch {
+        return []; // The descriptor of the listing is closed by now.
+      }
+    })
+    .filter((path) => path.startsWith(directory) && path.endsWith(".ldb"));
+}
