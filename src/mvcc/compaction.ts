@@ -232,6 +232,8 @@ export class Compactor {
   async #doJob(job: Job): Promise<boolean> {
     const core = this.#core;
     const { main } = job;
+    // `stop` ends only a wait that has begun.
+    if (core.closed) return false;
     // Wait for the readers that still need older revisions, and then until all buffered writes are in the backend.
     await core.pins.waitForPinsBelow(main);
     await core.buffer.drain();

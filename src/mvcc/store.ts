@@ -43,6 +43,7 @@ import { SUB_MAX } from "./key-index.ts";
 import { measureKeys, type SizeQuery } from "./key-sizes.ts";
 import { slotNumberAt, slotVersionAt } from "./leaf-slot.ts";
 import type { Scheduler } from "./scheduler.ts";
+import { StoredChange } from "./pending.ts";
 import { oldestNeededAt, type Pin, type Position } from "./pins.ts";
 import { PrefixSize } from "./prefix-size.ts";
 import type { RangeOutcome, RangeQuery, RevisionError, RangeSummary } from "./range.ts";
@@ -452,7 +453,10 @@ export class Store implements History {
     const core = this.#core;
     assert(!core.writing && revisions > 0, "the revision is raised between two writes");
     const main = (core.revision + revisions) as Revision;
-    core.index.put(toKey(EMPTY), main, 0);
+    const change = { key: toKey(EMPTY), main, sub: 0 };
+    core.index.put(change.key, main, 0);
+    // A watcher with a hold may read past this revision, and would otherwise miss its record until the commit.
+    core.pending.push(new StoredChange(change, EMPTY, null, core.buffer.appliedIndex));
     core.buffer.put(Bucket.keys, toRevisionKey(main, 0, false), EMPTY);
     core.revision = main;
     core.headMain = main;

@@ -242,6 +242,27 @@ describe("compaction", () => {
     assert.notEqual(f.backend.getSync(recordKey), undefined);
   });
 
+  it("lets a reader with a hold pass a raise that is not committed yet", async () => {
+    const f = await Fixture.open();
+    f.put("a", "1");
+    await f.buffer.drain();
+    f.store.hold(2);
+    f.store.raise(7);
+    f.seal();
+    assert.deepEqual(await changesFrom(f, 2), ["put a 2", "put  9"]);
+  });
+
+  it("does not begin to wait for a reader once the store is closed", async () => {
+    const f = await Fixture.open();
+    for (const value of ["1", "2"]) f.put("a", value);
+    f.store.hold(2);
+    f.compact(3);
+    let isClosed = false;
+    void f.store.close().then(() => (isClosed = true));
+    for (let iteration = 0; iteration < 100; iteration++) await testScheduler.turn();
+    assert.ok(isClosed);
+  });
+
   it("stops when the store closes, and continues after the next start", async () => {
     const f = await Fixture.open({ compactionRowsMax: 1 });
     for (let at = 0; at < 20; at++) f.put("a", String(at));
