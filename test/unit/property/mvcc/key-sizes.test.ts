@@ -3,10 +3,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import * as fc from "fast-check";
 import { encodeKeyValue, keyValue } from "../../../../src/api/gen/mvcc.ts";
-import type { CheckpointSource } from "../../../../src/mvcc/load-checkpoint.ts";
 import { OPEN_END } from "../../../../src/mvcc/tree-node.ts";
 import { runs } from "../../../support/runs.ts";
-import { bytes, Fixture, k } from "../../../support/fixtures/mvcc.ts";
+import { bytes, checkpointOf, Fixture, k } from "../../../support/fixtures/mvcc.ts";
 import { type Entry, Model } from "./model.ts";
 
 type Sizes = Record<string, [live: number, history: number, writes: number]>;
@@ -56,17 +55,6 @@ async function measured(fixture: Fixture, after: number, pause = async () => {})
   const writes = { after, upTo: fixture.store.revision };
   await fixture.store.measure({ from: OPEN_END, end: OPEN_END, writes, visit }, pause);
   return sizes;
-}
-
-async function checkpointOf({ store }: Fixture): Promise<CheckpointSource> {
-  const blocks: Uint8Array[] = [];
-  await store.writeCheckpoint(
-    () => 0n,
-    async (block) => void blocks.push(block),
-  );
-  const all = Buffer.concat(blocks);
-  let at = 0;
-  return { read: async (size) => (at + size > all.length ? null : all.subarray(at, (at += size))) };
 }
 
 async function apply(fixture: Fixture, model: Model, of: Step): Promise<Fixture> {

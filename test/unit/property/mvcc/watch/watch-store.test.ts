@@ -452,6 +452,18 @@ describe("WatchStore over the real store", () => {
     });
   });
 
+  it("is all that if rounds take their revisions from the index", async () => {
+    await fc.assert(
+      fc.property(fc.array(action, { minLength: 60, maxLength: 90 }), async (actions) => {
+        const world = await World.open();
+        Object.assign(world.fixture.backend.values, { isConverted: true });
+        for (const step of actions) await perform(world, step);
+        await assertAll(world);
+      }),
+      { numRuns: runs(250) },
+    );
+  });
+
   it("is all that in histories that together reach every transition of a watcher", async () => {
     const declared = Object.entries(TRANSITIONS).flatMap(([from, reasons]) =>
       Object.keys(reasons).map((to) => `${from} → ${to}`),
