@@ -27,8 +27,9 @@ export async function runInProcess(run: (io: CommandIo) => Promise<number>): Pro
     } else if (performance.now() - received.atMs > SAME_SIGNAL_MS) endBySignal(signal);
   });
   // The output may be closed early, as in `quorate … | head`.
-  process.stdout.on("error", () => process.exit(EXIT_FAILURE));
-  process.stderr.on("error", () => process.exit(EXIT_FAILURE));
+  let outputErrorCode = EXIT_FAILURE;
+  process.stdout.on("error", () => process.exit(outputErrorCode));
+  process.stderr.on("error", () => process.exit(outputErrorCode));
   const io: CommandIo = {
     // Node opens the stream at the first use, and few commands need it.
     get stdin() {
@@ -40,6 +41,7 @@ export async function runInProcess(run: (io: CommandIo) => Promise<number>): Pro
     environment: exactEnvironment(),
     signal: abort.signal,
     ownCommand: isSea() ? [process.execPath] : process.argv.slice(0, 2),
+    setOutputErrorCode: (code) => (outputErrorCode = code),
   };
   const code = await run(io);
   // The end of the process would discard output that a pipe has not accepted yet.

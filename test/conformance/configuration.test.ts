@@ -6,11 +6,12 @@ import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "n
 import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { gzipSync } from "node:zlib";
 import * as fc from "fast-check";
 import { toKey } from "../../src/base/bytes.ts";
 import { Client } from "../../src/client/client.ts";
 import type { PrefixHistoryReport } from "../../src/reports/history-report.ts";
-import { Cluster } from "../support/cluster.ts";
+import { Cluster, commandOf } from "../support/cluster.ts";
 import type { CommandOutcome } from "../support/command-io.ts";
 import {
   awkwardBytes,
@@ -19,7 +20,7 @@ import {
   numberedKeys,
 } from "../support/configuration.ts";
 import { PATIENT } from "../support/patient.ts";
-import { until } from "../support/tools.ts";
+import { run as runProgram, until } from "../support/tools.ts";
 import { contentOf } from "../support/undo.ts";
 
 const TXN_OPS_MAX = 20;
@@ -137,6 +138,14 @@ for (const product of ["quorate", "etcd"] as const)
       assert.equal(readFileSync(file, "utf8"), "keys:\n  /e/sub/a: new\nprefix: /e/\n");
     });
 
+    it("takes the form of an export from the target's name, whatever -w says", async () => {
+      await fill("/w/", { a: "1" });
+      for (const name of ["w/", "w.yaml"])
+        await ctl.expect(0, `export /w/ ${pathOf(name)} -w json`);
+      assert.equal(readFileSync(pathOf("w/a"), "utf8"), "1");
+      assert.match(readFileSync(pathOf("w.yaml"), "utf8"), /^keys:/);
+    });
+
     it("keeps the old document if a compaction overtakes an export", async () => {
       await fill("/long/", numberedKeys(300, "v"));
       mkdirSync(pathOf("long"));
@@ -224,6 +233,21 @@ for (const product of ["quorate", "etcd"] as const)
       await unreachable.expect(2, "diff /d/ --revision=1");
     });
 
+    it("lets diff exit with 2 if it cannot print, and leaves no unpacked snapshot", async () => {
+      const [snapshot, TMPDIR] = [pathOf("full.db"), pathOf("tmp")];
+      await fill("/full/", { a: "1", b: "1" });
+      await ctl.expect(0, `snapshot save ${snapshot}`);
+      writeFileSync(`${snapshot}.gz`, gzipSync(readFileSync(snapshot)));
+      await client.kv.put("/full/a", "2");
+      mkdirSync(TMPDIR);
+      const line = `ctl diff /full/ --snapshot=${snapshot}.gz --endpoints=${cluster.endpoints}`;
+      const { code, stderr } = await runProgram(
+        ["sh", "-c", '"$@" >/dev/full', "sh", ...commandOf("quorate"), ...line.split(" ")],
+        { env: { TMPDIR, NODE_DISABLE_COMPILE_CACHE: "1" }, timeoutMs: 120_000 },
+      );
+      assert.deepEqual([code, readdirSync(TMPDIR), stderr], [2, [], ""]);
+    });
+
     it("shows a Secret in no plan, and in a diff or a history only if told to", async () => {
       const secret = (token: string): string =>
         JSON.stringify({ apiVersion: "v1", kind: "Secret", metadata: {}, stringData: { token } });
@@ -291,6 +315,24 @@ for (const product of ["quorate", "etcd"] as const)
         `apply /r/ - ${prune}`,
         documentOf("/r/", { a: "1" }),
       );
+    });
+
+    it("moves no keys between prefixes of which one has lost its last slash", async () => {
+      for (const [prefix, from] of [
+        ["/slash", "/slash/"],
+        ["/prod/", "/staging"],
+      ] as const) {
+        const files = documentOf(from, { "/a": "1" });
+        for (const flag of ["", ` --from-prefix=${from}`])
+          await refuses(
+            128,
+            /only one of them ends in \//,
+            `apply ${prefix} - --yes${flag}`,
+            files,
+          );
+      }
+      await ctl.expect(0, "apply /colon/ - --yes --from-prefix=c:", documentOf("c:", { a: "1" }));
+      assert.deepEqual(await contentOf(client, "/colon/"), ["/colon/a=1"]);
     });
 
     it("writes nothing beyond the member's limits without --batches, nor if one key is too large", async () => {
@@ -424,6 +466,7 @@ for (const product of ["quorate", "etcd"] as const)
       const page = await ctl.expect(0, `history /h/ --prefix ${next} -w json`);
       const { revisions, nextBeforeRevision } = JSON.parse(page.stdout) as PrefixHistoryReport;
       assert.deepEqual([revisions.map(({ count }) => count), nextBeforeRevision], [[2], null]);
+      assert.match((await ctl.expect(0, "history /h/ --since=1h")).stderr, /add --prefix/);
       const future = `--since=${new Date(Date.now() + 3_600_000).toISOString()}`;
       if (product === "etcd") assert.match(stderr, /--since has no effect/);
       else

@@ -56,6 +56,7 @@ export const FREQUENT_COMMANDS: ReadonlyMap<string, Load> = new Map<string, Load
   ["role", async () => (await import("./role.ts")).ROLE_COMMANDS],
   ["member", async () => (await import("./member.ts")).MEMBER_COMMANDS],
   ["endpoint", async () => (await import("./endpoint.ts")).ENDPOINT_COMMANDS],
+  ["export", async () => [(await import("./config/export-command.ts")).EXPORT_COMMAND]],
   ["version", async () => [(await import("./version.ts")).VERSION_COMMAND]],
 ]);
 
@@ -82,6 +83,7 @@ export async function runTool(tool: Tool, args: readonly string[], io: CommandIo
     }
     const { command, rest } = found;
     ({ atSignal } = command);
+    if (command.errorCodeMin !== undefined) io.setOutputErrorCode?.(command.errorCodeMin);
     const table = { ...HELP_FLAG, ...command.flags, ...GLOBAL_FLAGS, ...tool.globals };
     // The line is parsed twice, because its flags determine which environment variables apply.
     const { given } = parseLine(table, rest);

@@ -142,7 +142,7 @@ async function list(ctl: Ctl, key: Uint8Array, archive: KeyArchive | undefined):
   const [latest] = report.versions;
   // undo reads only the cluster's store, so it cannot bring back a version that is only in an archive.
   const canUndo = latest?.kind === "deleted" && report.versions[1]?.source === "store";
-  if (latest === undefined && flags.since === null)
+  if (latest === undefined)
     ctl.warn("If this is a prefix, add --prefix. To bring back its keys, use undo with --prefix.");
   else if (canUndo) ctl.warn("The command undo brings this key back.");
 }

@@ -2,7 +2,8 @@
  * `quorate snapshot extract FILE`: prints keys of a snapshot, so that they can be written back without a restore of everything.
  */
 import { addAbortListener, once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
+import { rmSync } from "node:fs";
+import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { KeyValue } from "../../../src/api/gen/mvcc.ts";
@@ -64,7 +65,13 @@ export async function* snapshotPages(
   const source = await openRestoreSource(path, flags, config, io);
   cleanup.defer(() => source.close());
   const folder = await mkdtemp(join(tmpdir(), "quorate-extract-"));
-  cleanup.defer(() => rm(folder, { recursive: true, force: true }));
+  const remove = (): void => rmSync(folder, { recursive: true, force: true });
+  // If the output is closed, as by `head`, the process exits at once. The folder can have Secrets.
+  process.prependListener("exit", remove);
+  cleanup.defer(() => {
+    process.off("exit", remove);
+    remove();
+  });
   const storePath = join(folder, "store");
   await source.fill(storePath).catch((thrown: unknown) => {
     throw explainFullDisk(thrown, folder);

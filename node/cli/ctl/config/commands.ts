@@ -1,21 +1,11 @@
 /** Declares the commands that manage configuration. Each loads its code when it runs. */
 import { command } from "../context.ts";
 import { REPORT_FORMATS } from "../report.ts";
-import { APPLY_FLAGS, DIFF_FLAGS, EXPORT_FLAGS } from "./flags.ts";
+import { EXPORT_COMMAND } from "./export-command.ts";
+import { APPLY_FLAGS, DIFF_FLAGS } from "./flags.ts";
 
 export const CONFIG_COMMANDS = [
-  command({
-    words: "export",
-    usage: "PREFIX [TARGET]",
-    bytesFrom: 0,
-    help: "writes the keys under a prefix to a YAML or JSON document, or to a new folder; without TARGET, prints the document",
-    misuse: "export needs a prefix, and can take a file or a folder to create",
-    flags: EXPORT_FLAGS,
-    formats: REPORT_FORMATS,
-    atSignal: "cleansUp",
-    run: async (ctl, [prefix, target]) =>
-      await (await import("./export.ts")).exportKeys(ctl, prefix, target ?? "-"),
-  }),
+  EXPORT_COMMAND,
   command({
     words: "diff",
     usage: "PREFIX [SOURCE]",

@@ -7,6 +7,7 @@ import { type Key, toKey } from "../../../../src/base/bytes.ts";
 import { escapeUnprintable } from "../../../../src/reports/plain-value.ts";
 import { fromPrintable, printable } from "../../../../src/reports/report.ts";
 import { badArgs } from "../exit.ts";
+import { OutputBuffer } from "../output-buffer.ts";
 import { type Entry, hasPrefix, limitText, LIMITS, quoted } from "./entries.ts";
 import type { Field, Source } from "./fields.ts";
 import { readJson } from "./read-json.ts";
@@ -17,42 +18,67 @@ type Value = string | { base64: string };
 const EXAMPLE = '{"keys": {"/app/color": "red"}, "prefix": "/app/"}';
 /** What `fromPrintable` decodes. */
 const ESCAPE = /\\(\\|x[\da-fA-F]{2})/;
-/** Bytes without such a character are the same in a string of JSON. */
-const NOT_PLAIN = /[^ !#-[\]-~]/;
 
-/** Yields the text of a document in parts, one for each page of entries. */
-export async function* documentText(
-  form: DocumentForm,
-  prefix: Uint8Array,
-  pages: AsyncIterable<readonly Entry[]>,
-): AsyncGenerator<string, void, undefined> {
-  const yaml = form === "yaml" ? await import("../../../../src/reports/kubernetes/yaml.ts") : null;
+type Pages = AsyncIterable<readonly Entry[]>;
+type Parts = AsyncGenerator<Buffer, void, undefined>;
+
+/** Yields the text of a document in parts of whole entries. */
+export function documentText(form: DocumentForm, prefix: Uint8Array, pages: Pages): Parts {
+  return (form === "yaml" ? yamlParts : jsonParts)(prefix, pages);
+}
+
+async function* yamlParts(prefix: Uint8Array, pages: Pages): Parts {
+  const { yamlText } = await import("../../../../src/reports/kubernetes/yaml.ts");
   let isEmpty = true;
   for await (const entries of pages) {
     if (entries.length === 0) continue;
-    if (yaml === null) {
-      yield isEmpty ? '{\n  "keys": {' : ",";
-      yield entries.map(jsonLine).join(",");
-    } else {
-      const fields = entries.map(({ key, value }) => [encodeKey(key), encodeValue(value)] as const);
-      const text = yaml.yamlText({ keys: Object.fromEntries(fields) });
-      yield isEmpty ? text : text.slice("keys:\n".length);
-    }
+    const fields = entries.map(({ key, value }) => [encodeKey(key), encodeValue(value)] as const);
+    const text = yamlText({ keys: Object.fromEntries(fields) });
+    yield Buffer.from(isEmpty ? text : text.slice("keys:\n".length));
     isEmpty = false;
   }
-  yield (
-    yaml?.yamlText({ ...(isEmpty && { keys: {} }), prefix: encodeKey(prefix) }) ??
-    `${isEmpty ? '{\n  "keys": {' : "\n  "}},\n  "prefix": ${jsonOf(prefix, encodeKey)}\n}\n`
-  );
+  yield Buffer.from(yamlText({ ...(isEmpty && { keys: {} }), prefix: encodeKey(prefix) }));
 }
 
-function jsonLine({ key, value }: Entry): string {
-  return `\n    ${jsonOf(key, encodeKey)}: ${jsonOf(value, encodeValue)}`;
+async function* jsonParts(prefix: Uint8Array, pages: Pages): Parts {
+  const out = new OutputBuffer().ascii('{\n  "keys": {');
+  let isEmpty = true;
+  for await (const entries of pages) {
+    for (const { key, value } of entries) {
+      writeJson(out.ascii(isEmpty ? "\n    " : ",\n    "), key, encodeKey);
+      writeJson(out.ascii(": "), value, encodeValue);
+      isEmpty = false;
+    }
+    if (out.isFull) yield out.take();
+  }
+  writeJson(out.ascii(`${isEmpty ? "" : "\n  "}},\n  "prefix": `), prefix, encodeKey);
+  yield out.ascii("\n}\n").take();
 }
 
-function jsonOf(bytes: Uint8Array, encode: (bytes: Uint8Array) => Value): string {
-  const text = toKey(bytes);
-  return NOT_PLAIN.test(text) ? escapeUnprintable(JSON.stringify(encode(bytes))) : `"${text}"`;
+function writeJson(
+  out: OutputBuffer,
+  bytes: Uint8Array,
+  encode: (bytes: Uint8Array) => Value,
+): void {
+  const start = out.size;
+  // The spaces fill the last group of four bytes.
+  out.ascii('"').raw(bytes).ascii("   ");
+  const end = start + 1 + bytes.length;
+  const isKept = isPlain(out.view, start + 1, end);
+  out.size = isKept ? end : start;
+  if (isKept) out.ascii('"');
+  else out.raw(Buffer.from(escapeUnprintable(JSON.stringify(encode(bytes)))));
+}
+
+/** Whether the bytes are printable ASCII without `"` and `\`. Tests four at a time: any other byte sets its top bit in a term. */
+function isPlain(view: DataView, start: number, end: number): boolean {
+  let found = 0;
+  for (let at = start; at < end; at += 4) {
+    const four = view.getInt32(at, true);
+    found |= four | (four - 0x20202020) | (four + 0x01010101);
+    found |= ((four ^ 0x22222222) - 0x01010101) | ((four ^ 0x5c5c5c5c) - 0x01010101);
+  }
+  return (found & 0x80808080) === 0;
 }
 
 /** A key has `\xNN` escapes only if it is not UTF-8, or would be read as having some. */

@@ -65,10 +65,10 @@ export async function exportKeys(ctl: Ctl, prefixWord: string, target: string): 
 }
 
 function formOf({ flags, format }: Ctl, target: string): Form {
-  const form = flags.format ?? (format === "json" ? "json" : formOfName(target));
+  const form = flags.format ?? formOfName(target);
   if (target === "-") {
     if (form === "folder") throw badArgs("--format=folder needs the name of a folder to create");
-    return form ?? "yaml";
+    return form ?? (format === "json" ? "json" : "yaml");
   }
   const named = formOfName(target);
   // `apply` goes by the name.
@@ -100,12 +100,11 @@ async function collect(pages: Pages): Promise<Entry[]> {
 }
 
 /** Writes to standard output, or to a file that gets its name once it is complete. Returns the number of bytes. */
-async function writeText(ctl: Ctl, target: string, parts: AsyncIterable<string>): Promise<number> {
+async function writeText(ctl: Ctl, target: string, parts: AsyncIterable<Buffer>): Promise<number> {
   const { stdout, signal } = ctl.io;
   const writeAll = async (write: (part: Buffer) => Promise<unknown>): Promise<number> => {
     let bytes = 0;
-    for await (const text of parts) {
-      const part = Buffer.from(text);
+    for await (const part of parts) {
       bytes += part.length;
       await write(part);
     }

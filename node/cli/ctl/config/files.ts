@@ -1,6 +1,6 @@
 /** Reads the document or the folder that `diff` and `apply` compare with a prefix. */
 import { statSync } from "node:fs";
-import { equalBytes } from "../../../../src/base/bytes.ts";
+import { equalBytes, toKey } from "../../../../src/base/bytes.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
 import { shellWord } from "../../../../src/base/shell-word.ts";
 import { decodeText } from "../../../../src/base/text.ts";
@@ -21,7 +21,18 @@ export interface Prefixes {
 }
 
 export function prefixesOf(word: string, fromWord: string | null): Prefixes {
-  return { prefix: fromPrintable(word), fromPrefix: fromPrintable(fromWord ?? word) };
+  const [prefix, fromPrefix] = [fromPrintable(word), fromPrintable(fromWord ?? word)];
+  checkSlashes({ prefix, fromPrefix });
+  return { prefix, fromPrefix };
+}
+
+/** With a forgotten slash, /a/color would be moved to /bcolor or to /b//color. */
+function checkSlashes({ prefix, fromPrefix }: Prefixes): void {
+  const ends = [prefix, fromPrefix].map((each) => toKey(each).slice(-1));
+  if (ends.includes("/") && ends.some((end) => /[a-z\d]/i.test(end)))
+    throw badArgs(
+      `the source's prefix ${quoted(fromPrefix)} does not fit ${quoted(prefix)}, because only one of them ends in /`,
+    );
 }
 
 /** Returns the key under `prefix` for a key of the source. */
@@ -64,6 +75,7 @@ async function readEntries(ctl: Context, path: string, prefixes: Prefixes): Prom
   const form = namedForm ?? (/^\s*\{/.test(text) ? "json" : "yaml");
   checkSize(form, bytes.length);
   const document = await readDocument(form, new Source(name, text));
+  checkSlashes({ prefix, fromPrefix: document.prefix });
   if (!equalBytes(document.prefix, fromPrefix))
     throw badArgs(
       `${name} has the prefix ${quoted(document.prefix)}, not ${quoted(fromPrefix)}. To move its keys under ${quoted(prefix)}, add --from-prefix=${shellWord(printable(document.prefix))}`,

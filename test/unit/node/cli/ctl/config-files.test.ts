@@ -105,6 +105,16 @@ describe("a document", () => {
     );
   });
 
+  it("of json keeps each byte at each place of a value", async () => {
+    const entries = Array.from({ length: 256 * 5 }, (_, at) => ({
+      key: Buffer.from(`/p/${at}`),
+      value: Buffer.from("~ !#]").fill(at % 256, at % 5, (at % 5) + 1),
+    }));
+    const text = await write("json", [entries]);
+    assert.doesNotMatch(text, /[^\n -~]/);
+    assert.deepEqual(await read("json", text), shown(entries));
+  });
+
   it("has the values that were written, without types", async () => {
     const expected = shown(entriesOf({ a: "1.10", b: "true", c: "1e3" }));
     const text = '{"keys": {"/p/a": 1.10, "/p/b": true, "/p/c": 1e3}, "prefix": "/p/"}';
@@ -163,6 +173,18 @@ describe("a document", () => {
       const source = path.replace(/\/file$/, "");
       const { code, stderr } = await command(["ctl", "apply", "/p/", source, "--endpoints="]);
       assert.deepEqual([code, stderr.includes(`at most ${limit} MiB`)], [128, true], stderr);
+    }
+  });
+
+  it("is rejected past the limit of its keys, before any connection", async () => {
+    const names = (count: number): string[] =>
+      Array.from({ length: count }, (_, at) => `"${at}":1`);
+    for (const [limit, stdin] of [
+      [200_000, `prefix: ""\nkeys: {${names(200_001).join()}}`],
+      [1_000_000, `{"prefix": "", "keys": {${names(1_000_001).join()}}}`],
+    ] as const) {
+      const { code, stderr } = await command(["ctl", "diff", "", "-", "--endpoints="], { stdin });
+      assert.deepEqual([code, stderr.includes(`and ${limit} keys`)], [128, true], stderr);
     }
   });
 });
