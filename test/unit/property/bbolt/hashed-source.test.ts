@@ -28,6 +28,6 @@ it("reads in any order get the file's bytes, and the digest is that of the file"
       const digest = await source.digest(() => {});
       assert.equal(digest.toString("hex"), hash("sha256", content.subarray(0, size)));
     }),
-    runs(200),
+    { numRuns: runs(1000) },
   );
 });

@@ -18,7 +18,7 @@ it("keys are sorted by their bytes, and equal ones stay in their order", () => {
       );
       assert.deepEqual([...positionsInKeyOrder(keys)], expected);
     }),
-    runs(200),
+    { numRuns: runs(1000) },
   );
 });
 

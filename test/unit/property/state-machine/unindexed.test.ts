@@ -44,6 +44,6 @@ it("a state without an index accepts any history, and has the revision and the r
       assert.deepEqual(totalsOf(state.buffer), totalsOf(machine.buffer));
       await machine.store.close();
     }),
-    runs(100),
+    { numRuns: runs(1000) },
   );
 });
