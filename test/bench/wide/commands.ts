@@ -46,7 +46,7 @@ const READS: readonly Row[] = [
   command("ctl usage --wait", { prints: /\/data\//, ...READ_ALL }),
   command("ctl doctor", HASH),
   command(`ctl history ${VERSIONED.key}`, { prints: /\S/, ...ASK }),
-  command(`ctl history ${ALL} --prefix`, { prints: /revision/, ...READ_TENTH }),
+  command(`ctl history ${ALL} --prefix`, { prints: /--show-keys/, ...READ_TENTH }),
   command(`ctl export ${ALL} -w json`, { printsAll: true, ...READ_ALL }),
   command(`ctl diff ${TENTH} $exported`, READ_TENTH),
   command("ctl locks", ASK),
