@@ -53,8 +53,8 @@ export const DELETES: ReadonlySet<string> = new Set(["delete", "watched-delete"]
 const SLOW: ReadonlySet<string> = new Set(["slow-readers", "slow-uploads"]);
 
 /**
- * In these rows, etcd's rate is only a goal, and the ratio to the release is the floor. They fill two cores, and three new members
- * spend much of so short a trial on compiling their code, and on running it before that. The other reasons:
+ * In these rows, etcd's rate is only a goal, and the ratio to the release is the floor. They fill two cores, and three new
+ * members spend much of so short a trial on compiling their code, and on running it before that. The other reasons:
  * - Each value of an import takes new memory for its entry and its record, which costs page faults and full collections.
  * - A new connection costs Node more than it costs Go, in OpenSSL's handshake and in setting up the socket.
  */
