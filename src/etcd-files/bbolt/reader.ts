@@ -27,7 +27,7 @@ import { QuorateError } from "../../base/errors.ts";
 const META_READ_BYTES = 80;
 /** `readMeta` needs no more of a file. */
 export const BEGINNING_BYTES: number = 65536 + META_READ_BYTES;
-const TAR_MAGIC = { at: 257, text: "ustar" };
+const TAR_SIGNATURE = { at: 257, text: "ustar" };
 /** Deeper than the tree of any file that fits on a disk. */
 const DEPTH_MAX = 64;
 
@@ -204,7 +204,7 @@ export async function readMeta(source: ByteSource): Promise<Meta> {
 }
 
 async function isTar(source: ByteSource): Promise<boolean> {
-  const { at, text } = TAR_MAGIC;
+  const { at, text } = TAR_SIGNATURE;
   if (source.size < at + text.length) return false;
   return (await source.read(at, text.length)).toString("latin1") === text;
 }
