@@ -112,14 +112,18 @@ export function encodeCommand(
   origin: Origin | null = null,
 ): Uint8Array {
   const originBytes = origin === null ? 0 : ORIGIN_BYTES_MAX + Buffer.byteLength(origin.user);
-  const caller = origin?.caller == null ? null : encodeCaller(origin.caller);
-  const callerBytes = caller === null ? 0 : FRAME_BYTES_MAX + caller.length;
+  const caller = origin?.caller ?? null;
+  const callerBytes =
+    caller === null
+      ? 0
+      : 3 * FRAME_BYTES_MAX + Buffer.byteLength(caller.user) + Buffer.byteLength(caller.address);
   const bytes = slabs.take(HEAD_BYTES_MAX + originBytes + body.length + callerBytes);
   bytes[0] = REQUEST_ID_TAG;
   let at = writeRequestId(bytes, prefix, sequence);
   if (origin !== null) at = writeOrigin(bytes, at, origin);
   at = writeMessage(bytes, at, field, body);
-  if (caller !== null) at = writeMessage(bytes, at, CALLER_FIELD, caller);
+  // The caller is encoded only now, because `body` may be in the shared writer.
+  if (caller !== null) at = writeMessage(bytes, at, CALLER_FIELD, encodeCaller(caller));
   return bytes.subarray(0, at);
 }
 

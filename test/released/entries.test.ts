@@ -11,13 +11,25 @@ import {
 import {
   command,
   type CommandKind,
+  decodeCommand,
   encodeCommand,
   FollowAction,
   followChange,
 } from "../../src/api/gen/command.ts";
-import { putRequest, type RequestOp, type TxnRequest } from "../../src/api/gen/kv.ts";
+import {
+  encodeCompactionRequest,
+  putRequest,
+  type RequestOp,
+  type TxnRequest,
+} from "../../src/api/gen/kv.ts";
 import { Bucket } from "../../src/backend/buckets.ts";
-import { INTERNAL_ORIGIN, type Origin } from "../../src/state-machine/command.ts";
+import {
+  ANONYMOUS_ORIGIN,
+  CommandField,
+  encodeCommand as encodeEntry,
+  INTERNAL_ORIGIN,
+  type Origin,
+} from "../../src/state-machine/command.ts";
 import { StateMachine } from "../../src/state-machine/state-machine.ts";
 import {
   NO_RELEASED_BUILD,
@@ -142,6 +154,22 @@ describe("entries that this build proposes", { skip: NO_RELEASED_BUILD }, () => 
       assert.deepEqual(await finish(previous), await finish(current));
     });
     await fc.assert(property, { numRuns: runs(200) });
+  });
+
+  it("have the same effect in the previous release if they name a caller", async () => {
+    const origin = { ...ANONYMOUS_ORIGIN, caller: { user: "admin", address: "10.0.0.1" } };
+    const compaction = encodeCompactionRequest({ revision: 3, physical: false });
+    const data = encodeEntry(1, 1, CommandField.compaction, compaction, origin);
+    assert.deepEqual(decodeCommand(data).caller, origin.caller);
+    const compactWith = async (machineClass: MachineClass): Promise<unknown> => {
+      const machine = await open(machineClass);
+      const put: CommandKind = { kind: "put", value: putRequest({ key: text("a") }) };
+      for (const kind of [put, put]) apply(machine, kind, null);
+      assert.ok(machine.apply({ index: machine.appliedIndex + 1, term: 1, data }));
+      assert.equal(machine.store.compactRevision, 3);
+      return await finish(machine);
+    };
+    assert.deepEqual(await compactWith(released), await compactWith(StateMachine));
   });
 
   it("leave a store after a promotion from which the previous release continues", async () => {
