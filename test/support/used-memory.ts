@@ -9,3 +9,9 @@ export function usedMemory(): MemorySize {
   const { heapUsed, arrayBuffers } = process.memoryUsage();
   return { bytes: heapUsed + arrayBuffers, heapBytes: heapUsed };
 }
+
+/** The part of `usedMemory` that is outside of the heap. */
+export function bufferBytes(): number {
+  const { bytes, heapBytes } = usedMemory();
+  return bytes - heapBytes;
+}

@@ -5,7 +5,7 @@ import { LeaseHolders } from "../../../../node/recorder/lease-holders.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import type { RequestId } from "../../../../src/state-machine/command.ts";
 import { fakeContext } from "../../../support/fake-context.ts";
-import { usedMemory } from "../../../support/used-memory.ts";
+import { bufferBytes } from "../../../support/used-memory.ts";
 
 function newHolders() {
   const lease = { id: 7n, ttl: 60, keyCount: 1, keys: () => ["key"], holder: null };
@@ -37,10 +37,6 @@ it("does not take another user's address for that of the revoker", () => {
 });
 
 it("keeps the key of an ended lease without the pool of buffers around it", () => {
-  const bufferBytes = () => {
-    const { bytes, heapBytes } = usedMemory();
-    return bytes - heapBytes;
-  };
   const holders = newHolders();
   const before = bufferBytes();
   for (let ends = 0; ends < 100; ends++) {

@@ -17,7 +17,7 @@ import { Crowding } from "../../../../src/grpc/crowding.ts";
 import { HandshakeQueue } from "../../../../src/grpc/tls.ts";
 import { issueSelfSigned } from "../../../../src/x509/authority.ts";
 import { until } from "../../../support/tools.ts";
-import { usedMemory } from "../../../support/used-memory.ts";
+import { bufferBytes } from "../../../support/used-memory.ts";
 import { startEcho, type EchoServer } from "./support/echo-server.ts";
 import { frame, RawClient, requestBlock, unaryRequest } from "../../../support/raw-client.ts";
 
@@ -227,10 +227,6 @@ describe("TLS", () => {
 
   it("keeps no slab of Node's pool of buffers for each connection", async () => {
     echo = await startEcho({}, { key, cert });
-    const bufferBytes = (): number => {
-      const { bytes, heapBytes } = usedMemory();
-      return bytes - heapBytes;
-    };
     const before = bufferBytes();
     const sockets: Socket[] = [];
     while (sockets.length < 50) {
