@@ -19,6 +19,9 @@ const MESSAGES = [...BODIES.map((body) => message(body)), message(gzipSync(Buffe
 
 let nowMs = 0;
 mock.method(performance, "now", () => nowMs);
+// The server looks at that clock only when it sweeps.
+const { setInterval } = globalThis;
+mock.method(globalThis, "setInterval", (sweep) => setInterval(sweep, 10));
 
 interface Upload {
   readonly id: number;
@@ -100,8 +103,6 @@ async function run(random: Prng): Promise<void> {
   const requests = new MemoryAccount(16 * MIB, undefined, 4 * MIB);
   const calls = new MemoryAccount(2 * MIB);
   const limits = {
-    // A short timeout makes the server sweep often.
-    handshakeTimeoutMs: 20,
     keepaliveTimeoutMs: 3_600_000,
     keepaliveMinTimeMs: 0,
     keepaliveIdleMinTimeMs: 0,
