@@ -14,6 +14,8 @@ import { run, tool } from "../../support/tools.ts";
 import { ROOT } from "../../support/scan.ts";
 import { ApiServer } from "./crd/server.ts";
 
+const IMAGE = `registry.example/team/quorate:${QUORATE_VERSION}-0a1b2c3d`;
+
 /**
  * Makes kubectl use the test's server, and skip commands that need nodes, an operator or the plugin. Other programs do nothing.
  */
@@ -46,7 +48,7 @@ describe("the pages about Kubernetes", { timeout: 180_000 }, () => {
     // The reader brings these for the etcd of live-migration.md.
     for (const name of files) writeFileSync(join(folder, name), "of etcd");
     const literals = files.map((key) => `--from-literal=${key}=${key}`);
-    const made = await server.kubectl("create", "secret", "generic", "kv-client-tls", ...literals);
+    const made = await server.kubectl("create", "secret", "generic", "web", ...literals);
     assert.equal(made.code, 0, made.stderr);
   });
   after(async () => {
@@ -78,7 +80,13 @@ describe("the pages about Kubernetes", { timeout: 180_000 }, () => {
 
   it("install the reader's image, for the operator and for its members", async () => {
     const { stdout } = await server.kubectl("get", "deployments", "--all-namespaces", "-o", "yaml");
-    const image = `registry.example/team/quorate:${QUORATE_VERSION}-0a1b2c3d`;
-    assert.deepEqual(stdout.match(/\S+\/quorate:\S+/g), [image, image]);
+    assert.deepEqual(stdout.match(/\S+\/quorate:\S+/g), [IMAGE, IMAGE]);
+  });
+
+  it("give the example pod the reader's image and the Secret of the sample user", async () => {
+    const path = "jsonpath={.spec.containers[0].image} {.spec.volumes[0].secret.secretName}";
+    const pod = await server.kubectl("get", "pod", "web", "-o", path);
+    const user = await server.kubectl("get", "quorateusers", "web", "-o", "jsonpath={.metadata.name}");
+    assert.equal(pod.stdout, `${IMAGE} ${user.stdout}`);
   });
 });

@@ -72,9 +72,10 @@ describe("the pages about Kubernetes", () => {
   });
 
   it("have manifests that match the schema", () => {
-    const manifests = [...TEXT.matchAll(/<<END\n([\s\S]*?)^END/gm)].map(
-      ([, manifest = ""]) => parse(manifest) as { kind: string; spec: object },
-    );
+    const manifests = [...TEXT.matchAll(/<<END\n([\s\S]*?)^END/gm)]
+      .map(([, manifest = ""]) => parse(manifest) as { kind: string; spec: object })
+      // Only a real API server has the schema of a pod. The conformance test applies it there.
+      .filter(({ kind }) => kind !== "Pod");
     assert.deepEqual(
       manifests.map(({ kind }) => kind),
       ["QuorateCluster", "QuorateBackupStore", ...Array<string>(5).fill("QuorateUser")],
@@ -92,7 +93,7 @@ describe("the pages about Kubernetes", () => {
   });
 
   it("name the setting that limits clients behind a load balancer, where a NetworkPolicy cannot", () => {
-    const item = /^- `allowedClients`.*(?:\n {2}.*)*/m.exec(TEXT)?.[0] ?? "";
-    assert.match(item, /loadBalancerSourceRanges/);
+    const paragraph = /^`allowedClients`.*(?:\n.+)*/m.exec(TEXT)?.[0] ?? "";
+    assert.match(paragraph, /loadBalancerSourceRanges/);
   });
 });
