@@ -123,7 +123,7 @@ describe("the package quorate", () => {
     assert.deepEqual(
       new Set(missing.map(([, path]) => path)),
       // These are for contributors, who have a checkout.
-      new Set(["CONTRIBUTING.md", "docs/architecture.md", "docs/development.md"]),
+      new Set(["CONTRIBUTING.md", "docs/architecture.md"]),
     );
     assert.deepEqual(globSync("dist/**/*.map", { cwd: installed }), []);
   });

@@ -33,7 +33,7 @@ it("quorate has at most 15 scripts, none of which is a shell program or runs whe
   }
 });
 
-const FOR_CONTRIBUTORS = /^docs\/(architecture|development)\.md$/;
+const FOR_CONTRIBUTORS = "docs/architecture.md";
 
 function isPacked(path: string): boolean {
   const { files } = read(".");
@@ -44,10 +44,10 @@ function isPacked(path: string): boolean {
   );
 }
 
-it("quorate has neither the design notes nor the two pages for contributors", () => {
+it("quorate has neither the design notes nor the page for contributors", () => {
   const pages = readTree(["docs", "node", "operator", "src"], /\.md$/).map(({ path }) => path);
   const internal = pages.filter(
-    (path) => path.endsWith("DESIGN.md") || FOR_CONTRIBUTORS.test(path),
+    (path) => path.endsWith("DESIGN.md") || path === FOR_CONTRIBUTORS,
   );
   assert.ok(internal.includes("node/DESIGN.md"));
   assert.deepEqual(internal.filter(isPacked), []);
@@ -67,11 +67,11 @@ it("quorate has every page and manifest that its manual links to", () => {
   );
 });
 
-it("only the two pages for contributors link to design notes", () => {
+it("only the page for contributors links to design notes", () => {
   const pages = readTree(["docs"], /\.md$/).filter(({ text }) => /DESIGN\.md[#)]/.test(text));
   const paths = pages.map(({ path }) => path);
   assert.deepEqual(
-    paths.filter((path) => !FOR_CONTRIBUTORS.test(path)),
+    paths.filter((path) => path !== FOR_CONTRIBUTORS),
     [],
   );
 });

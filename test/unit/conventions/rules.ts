@@ -1,4 +1,4 @@
-/** The conventions of docs/development.md as functions. Each takes a file and returns one sentence for each violation. */
+/** The conventions of CONTRIBUTING.md as functions. Each takes a file and returns one sentence for each violation. */
 import { existsSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import {

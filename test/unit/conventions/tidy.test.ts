@@ -1,4 +1,4 @@
-/** The conventions of docs/development.md. The rules themselves are tested on bad examples. */
+/** The conventions of CONTRIBUTING.md. The rules themselves are tested on bad examples. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
