@@ -46,9 +46,7 @@ function isPacked(path: string): boolean {
 
 it("quorate has neither the design notes nor the page for contributors", () => {
   const pages = readTree(["docs", "node", "operator", "src"], /\.md$/).map(({ path }) => path);
-  const internal = pages.filter(
-    (path) => path.endsWith("DESIGN.md") || path === FOR_CONTRIBUTORS,
-  );
+  const internal = pages.filter((path) => path.endsWith("DESIGN.md") || path === FOR_CONTRIBUTORS);
   assert.ok(internal.includes("node/DESIGN.md"));
   assert.deepEqual(internal.filter(isPacked), []);
 });
