@@ -86,7 +86,13 @@ describe("the pages about Kubernetes", { timeout: 180_000 }, () => {
   it("give the example pod the reader's image and the Secret of the sample user", async () => {
     const path = "jsonpath={.spec.containers[0].image} {.spec.volumes[0].secret.secretName}";
     const pod = await server.kubectl("get", "pod", "web", "-o", path);
-    const user = await server.kubectl("get", "quorateusers", "web", "-o", "jsonpath={.metadata.name}");
+    const user = await server.kubectl(
+      "get",
+      "quorateusers",
+      "web",
+      "-o",
+      "jsonpath={.metadata.name}",
+    );
     assert.equal(pod.stdout, `${IMAGE} ${user.stdout}`);
   });
 });
