@@ -1,5 +1,5 @@
 /** The figures that `npm run bench -- --write` puts into docs/performance.md and the README. */
-import { DAY, DAY_FIGURES, MEMORY_ROW, PHASES } from "./bars.ts";
+import { DAY, DAY_FIGURES, PHASES } from "./bars.ts";
 import { type Figures, shorten, toTable } from "./figures.ts";
 import { ratioCell, withBlocks } from "./page-blocks.ts";
 
@@ -43,7 +43,6 @@ function throughputTable({ three, one, plain }: Run): string {
 }
 
 function headline(three: Figures): string {
-  const times = (row = ""): string => `${three.ratioOf(row).toFixed(1)} times`;
-  const [update, get, create] = ["update", "get", "create"].map((each) => times(PHASES[each]?.row));
-  return `  Three members on two cores serve ${update} as many updates as etcd, ${get} as many gets, and ${create} as many creates, with ${times(MEMORY_ROW)} the memory.`;
+  const times = three.ratioOf(PHASES["update"].row).toFixed(1);
+  return `  Three members on two cores serve ${times} times as many updates as etcd.`;
 }
