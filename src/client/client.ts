@@ -113,6 +113,11 @@ export interface ClientOptions {
   readonly responseBytesMax?: number | undefined;
   /** Replaces `responseBytesMax` for the methods with these paths, such as `/etcdserverpb.KV/Range`. */
   readonly responseBytesMaxByMethod?: Readonly<Record<string, number>> | undefined;
+  /**
+   * How many bytes a member may send in one round trip. The default, and the least, is HTTP/2's 65 535. More makes large reads
+   * faster. On a slow link, it also delays all other replies, including those to health checks and to renewals of leases.
+   */
+  readonly receiveWindowBytes?: number | undefined;
 }
 
 // The rules below check arguments at run time, for callers in JavaScript. A rule returns null for a valid value, and otherwise
@@ -170,6 +175,13 @@ const SIZES = rule<Readonly<Record<string, number>>>(
   "an object with integers above 0",
   (value) => isRecord(value) && Object.values(value).every(isSize),
 );
+/** The initial and the largest window of HTTP/2. */
+const [WINDOW_BYTES_MIN, WINDOW_BYTES_MAX] = [2 ** 16 - 1, 2 ** 31 - 1];
+const WINDOW = rule<number>(
+  `an integer from ${WINDOW_BYTES_MIN} to ${WINDOW_BYTES_MAX}`,
+  (value) =>
+    isSize(value) && Number(value) >= WINDOW_BYTES_MIN && Number(value) <= WINDOW_BYTES_MAX,
+);
 
 /** A program may pass its whole configuration, so most unknown fields are ignored. `SENSITIVE` ones are rejected instead. */
 const CLIENT_OPTIONS = object<ClientOptions>(
@@ -183,6 +195,7 @@ const CLIENT_OPTIONS = object<ClientOptions>(
     useHttpsProxy: nullable(BOOLEAN),
     responseBytesMax: nullable(SIZE),
     responseBytesMaxByMethod: nullable(SIZES),
+    receiveWindowBytes: nullable(WINDOW),
   },
   isUnsafeToIgnore,
 );
@@ -220,6 +233,7 @@ export class Client implements AsyncDisposable {
   readonly #defaults: CallDefaults;
   readonly #useHttpsProxy: boolean;
   readonly #responseLimits: ResponseLimits;
+  readonly #receiveWindowBytes: number;
   readonly #hasLogin: boolean;
   #tls: TlsOptions | null;
 
@@ -244,6 +258,7 @@ export class Client implements AsyncDisposable {
       bytesMax: options.responseBytesMax ?? Infinity,
       byMethod: { ...options.responseBytesMaxByMethod },
     };
+    this.#receiveWindowBytes = options.receiveWindowBytes ?? WINDOW_BYTES_MIN;
     this.#endpoints = new Endpoints(options.endpoints, this.#settings());
     const { user = null, token } = options;
     const identity = token ? { token } : user;
@@ -373,6 +388,7 @@ export class Client implements AsyncDisposable {
       probeTimeoutMs,
       silenceMs: attemptTimeoutMs,
       responseLimits: this.#responseLimits,
+      receiveWindowBytes: this.#receiveWindowBytes,
     };
   }
 }

@@ -32,6 +32,7 @@ export interface EndpointSettings {
   /** If nothing was received for this time, a member with open streams gets a health check, in milliseconds. */
   readonly silenceMs: number;
   readonly responseLimits?: ResponseLimits;
+  readonly receiveWindowBytes?: number;
 }
 
 export interface ResponseLimits {
@@ -251,6 +252,7 @@ export class Endpoint {
     return new Client(address, chosen, {
       ...CHANNEL_OPTIONS,
       ...limit,
+      "grpc-node.flow_control_window": this.#settings.receiveWindowBytes,
       ...options,
       ...nameOverride,
     });

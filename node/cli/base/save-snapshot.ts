@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { checkedSnapshot } from "../../../src/backup/transfer/streams.ts";
 import { usageError } from "../../../src/base/errors.ts";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
-import type { Client } from "../../../src/client/client.ts";
+import type { Client, ClientOptions } from "../../../src/client/client.ts";
 import type { SnapshotPiece } from "../../../src/client/maintenance.ts";
 import { DIGEST_BYTES } from "../../../src/etcd-files/snapshot-digest.ts";
 import { replaceFile } from "../../../src/process/replace-file.ts";
@@ -16,6 +16,11 @@ import type { CommandIo } from "./command-io.ts";
 
 /** In place of a path. */
 export const STANDARD_OUTPUT = "-";
+/**
+ * For a client that does little besides the download. With HTTP/2's default window, the member would wait for the client after
+ * every two messages.
+ */
+export const DOWNLOAD_OPTIONS: Partial<ClientOptions> = { receiveWindowBytes: 1024 * 1024 };
 /** Pieces are written to a file together, since each write wakes another thread. */
 const WRITE_BYTES = 512 * 1024;
 const DRAFT_SUFFIX = /\.[\da-f]{8}\.part$/;

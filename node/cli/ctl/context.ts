@@ -3,7 +3,7 @@ import { once } from "node:events";
 import type { ResponseHeader } from "../../../src/api/gen/header.ts";
 import { assert, assertDefined } from "../../../src/base/assert.ts";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
-import type { Client } from "../../../src/client/client.ts";
+import type { Client, ClientOptions } from "../../../src/client/client.ts";
 import type { Command, NoFlags, Operands } from "../../../src/process/command.ts";
 import type { FlagTable, FlagValues } from "../../../src/process/flag.ts";
 import type { CommandIo } from "../base/command-io.ts";
@@ -156,8 +156,8 @@ export class Context<OwnFlags extends FlagTable = NoFlags> {
     return this.#sharedClient;
   }
 
-  async clientOf(endpoints: readonly string[]): Promise<Client> {
-    const client = await openClient(this.flags, endpoints, (user) => this.#passwordOf(user));
+  async clientOf(endpoints: readonly string[], more?: Partial<ClientOptions>): Promise<Client> {
+    const client = await openClient(this.flags, endpoints, (user) => this.#passwordOf(user), more);
     this.#clients.push(client);
     return client;
   }

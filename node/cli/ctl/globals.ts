@@ -65,6 +65,7 @@ export async function openClient(
   flags: Globals,
   endpoints: readonly string[],
   askPassword: (user: string) => Promise<string>,
+  more: Partial<ClientOptions> = {},
 ): Promise<Client> {
   const timeoutMs = flags["command-timeout"];
   const token = flags["auth-jwt-token"];
@@ -74,6 +75,7 @@ export async function openClient(
     attemptTimeoutMs: timeoutMs,
     tls: tlsOf(flags, endpoints),
     ...(token === "" ? { user: await userOf(flags, askPassword) } : { token }),
+    ...more,
   };
   // The client needs grpc-js, which takes longer to load than everything else that a command needs.
   const library = await import("../../../src/client/client.ts");

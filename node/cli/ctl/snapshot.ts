@@ -4,6 +4,7 @@ import { timeoutSignal } from "../../../src/base/timer.ts";
 import { DIGEST_BYTES } from "../../../src/etcd-files/snapshot-digest.ts";
 import { chooseMember } from "../base/choose-member.ts";
 import {
+  DOWNLOAD_OPTIONS,
   refuseTerminal,
   type SavedSnapshot,
   saveSnapshot,
@@ -13,7 +14,7 @@ import { type Context, command } from "./context.ts";
 import { CtlError, Exit, fileMessage, messageOf } from "./exit.ts";
 
 async function download(ctl: Context, endpoint: string, path: string): Promise<SavedSnapshot> {
-  const client = await ctl.clientOf([endpoint]);
+  const client = await ctl.clientOf([endpoint], DOWNLOAD_OPTIONS);
   // A download can take long, so --command-timeout applies only if the user has set it.
   const hasTimeout = ctl.isSet("command-timeout");
   const deadline = hasTimeout ? [timeoutSignal(ctl.flags["command-timeout"])] : [];

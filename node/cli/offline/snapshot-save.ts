@@ -12,6 +12,7 @@ import { machineAuthorities } from "../../../src/client/machine-authorities.ts";
 import { chooseMember } from "../base/choose-member.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import {
+  DOWNLOAD_OPTIONS,
   refuseTerminal,
   type SavedSnapshot,
   saveSnapshot,
@@ -38,12 +39,12 @@ const REMOTE_FLAGS = {
 
 type RemoteFlags = flag.FlagValues<typeof REMOTE_FLAGS>;
 
+const NOT_KEPT =
+  "the member does not keep its log: it runs etcd, follows another cluster, has too many readers, or has no room";
 /**
  * `timeoutMs` limits the time to connect or to log in. After `attemptTimeoutMs` without data, the client checks that the member
  * is alive.
  */
-const NOT_KEPT =
-  "the member does not keep its log: it runs etcd, follows another cluster, has too many readers, or has no room";
 const TIMEOUTS = { timeoutMs: 5_000, attemptTimeoutMs: 15_000 };
 
 export const COMMAND = command({
@@ -116,7 +117,12 @@ function resolveFlagConflicts(
 }
 
 function clientOf(flags: RemoteFlags): Client {
-  return new Client({ ...connectionOf(flags), user: userOf(flags), ...TIMEOUTS });
+  return new Client({
+    ...connectionOf(flags),
+    user: userOf(flags),
+    ...TIMEOUTS,
+    ...DOWNLOAD_OPTIONS,
+  });
 }
 
 async function save(
