@@ -206,17 +206,15 @@ export async function checkPermissions(
   prefix: Uint8Array,
   steps: readonly Step[],
 ): Promise<void> {
+  const key = steps[0]?.key;
+  if (key === undefined) return;
   const rehearseAll = async (part: readonly Step[]): Promise<never[]> => {
-    for (const { key } of part.slice(0, 1))
-      await rehearse(
-        client,
-        key,
-        part.map((step) => op.delete(step.key)),
-      );
+    const deletes = part.map((step) => op.delete(step.key));
+    await rehearse(client, part[0]?.key ?? key, deletes);
     return [];
   };
   try {
-    for (const { key } of steps.slice(0, 1)) await rehearse(client, key, [op.delete({ prefix })]);
+    await rehearse(client, key, [op.delete({ prefix })]);
   } catch (thrown) {
     if (!(thrown instanceof ClientError && thrown.is("permissionDenied"))) throw thrown;
     for (const batch of batchesOf(steps)) await withinLimits(batch, rehearseAll);
