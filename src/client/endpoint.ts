@@ -32,7 +32,7 @@ export interface EndpointSettings {
   /** If nothing was received for this time, a member with open streams gets a health check, in milliseconds. */
   readonly silenceMs: number;
   readonly responseLimits?: ResponseLimits;
-  readonly receiveWindowBytes?: number;
+  readonly receiveWindowBytes: number;
 }
 
 export interface ResponseLimits {
