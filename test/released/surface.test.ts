@@ -1,5 +1,5 @@
 /**
- * Names that users rely on stay available. A renamed one keeps its old name as an alias. The record is that of the last release,
+ * Names that users rely on stay available, unless the changelog gives the upgrade step. The record is that of the last release,
  * which has passed this test against the record before it.
  */
 import assert from "node:assert/strict";

@@ -5,8 +5,7 @@
  * stream = row*
  * row    = key length, 4 bytes LE | value length, 4 bytes LE | key | value (both as stored, with bucket and CRC)
  * ```
- * The stream is cut at any byte into chunks, each with its offset and CRC-32. The last one has the SHA-256 of the whole,
- * unless both sides do without. A change needs a new `SNAPSHOT_FORMAT`.
+ * The stream is cut at any byte into chunks, each with its offset and CRC-32. A change needs a new `SNAPSHOT_FORMAT`.
  */
 import { takeBuffer } from "../../../src/base/buffer-pool.ts";
 import { QuorateError } from "../../../src/base/errors.ts";

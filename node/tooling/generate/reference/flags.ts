@@ -11,8 +11,8 @@ import { GATES } from "../../../base/config/gate-flags.ts";
 import { code, GENERATED, page, prose, table } from "./markdown.ts";
 
 const INTRODUCTION = `\`quorate --help\` prints the same. Each flag is also an environment variable, \`--data-dir\` is \`QUORATE_DATA_DIR\`
-or \`ETCD_DATA_DIR\`, and a key of the configuration file, \`data-dir\`. [Configuration](../configuration.md) says which of them
-counts, and what happens when a limit is reached.`;
+or \`ETCD_DATA_DIR\`, and a key of the configuration file, \`data-dir\`. [Configure a member](../running.md#configure-a-member) says which of them
+counts, and [Limits](settings.md#limits) says what happens when a limit is reached.`;
 
 const UNITS = ["KiB", "MiB", "GiB"] as const;
 

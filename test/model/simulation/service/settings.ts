@@ -38,7 +38,7 @@ const SHARES = {
   valueFiles: 0.25,
   /** Several members get other disks. Such a run has clients of its own, and no other scenario. */
   resets: 0.1,
-  /** Some members run 0.1.0 or 0.2.0. Each shutdown upgrades them, or rolls them back. */
+  /** Some members run the previous release. Each shutdown upgrades them, or rolls them back. */
   released: 0.15,
   sickness: 0.3,
   /** Entries and values are read back from the disk. */
