@@ -1,14 +1,27 @@
-# Sourced in new network, mount, and process namespaces. Makes the machines 10.0.0.1 to 10.0.0.3, each with its own network and
+# Sourced in new network, mount, and process namespaces. Makes the machines 10.0.0.1 to 10.0.0.4, each with its own network and
 # system directories, and defines `ssh` and `scp` to reach them.
 declare -A MACHINES
 ip link set lo up
 ip link add switch up type bridge
 ip address add 10.0.0.254/24 dev switch
 
-ssh() { local host=${1#root@}; shift; nsenter --target "${MACHINES[$host]}" --net --mount bash -ec "$*"; }
+SYSTEM_PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
+# As with SSH, the command gets none of the caller's variables.
+ssh() {
+  local host=${1#root@}
+  shift
+  nsenter --target "${MACHINES[$host]}" --net --mount \
+    env -i PATH=$SYSTEM_PATH bash -ec "$(declare -f systemctl); $*"
+}
+
+# Copies one file from a machine, or several to one.
 scp() {
   local target=${*: -1} file path
+  if [[ $1 == root@* ]]; then
+    install -m "$(ssh "${1%%:*}" stat -c %a "${1#*:}")" <(ssh "${1%%:*}" cat "${1#*:}") "$target"
+    return
+  fi
   for file in "${@:1:$#-1}"; do
     path=${target#*:}
     [[ $path != */ ]] || path+=${file##*/}
@@ -16,19 +29,30 @@ scp() {
   done
 }
 
-# Has systemd's own tool check the unit, and starts its program with the unit's user, directory, and variables.
+# Has systemd's own tool check the unit, and starts or stops its program, with the unit's user, directory, and variables. A timer
+# is only checked.
+# shellcheck disable=SC2046
 systemctl() {
-  local unit=/etc/systemd/system/${*: -1}.service
+  local name=${*: -1} user
+  [[ $name == *.timer ]] || name+=.service
+  local unit=/etc/systemd/system/$name
   setting() { sed -n "s/^$1=//p" "$unit"; }
-  systemd-analyze verify "$unit" 2>&1 | (! grep -F "${unit##*/}")
-  install -d -m "$(setting StateDirectoryMode)" -o "$(setting User)" "/var/lib/$(setting StateDirectory)"
-  # shellcheck disable=SC2046
-  setpriv --reuid="$(setting User)" --regid="$(setting User)" --init-groups \
-    env -i $(cat "$(setting EnvironmentFile)") $(setting ExecStart) </dev/null >&2 &
+  if [[ $1 == stop ]]; then
+    kill $(cat "/run/$name.pid")
+    while kill -0 $(cat "/run/$name.pid") 2>/dev/null; do sleep 0.1; done
+    return
+  fi
+  systemd-analyze verify "$unit" 2>&1 | (! grep -F "$name")
+  [[ $name != *.timer ]] || return 0
+  user=$(setting User)
+  user=${user:-root}
+  install -d -m "$(setting StateDirectoryMode)" -o "$user" "/var/lib/$(setting StateDirectory)"
+  setpriv --reuid="$user" --regid="$user" --init-groups \
+    env -i PATH="$PATH" $(setting Environment) $(setting EnvironmentFile | xargs -r cat) $(setting ExecStart) </dev/null >&2 &
+  if [[ $(setting Type) == oneshot ]]; then wait $!; else echo $! >"/run/$name.pid"; fi
 }
-export -f systemctl
 
-for number in 1 2 3; do
+for number in 1 2 3 4; do
   host=10.0.0.$number
   # The namespaces exist once the process has printed its ID.
   read -r "MACHINES[$host]" < <(unshare --net --mount sh -c 'echo $$; exec sleep infinity')
