@@ -1,4 +1,5 @@
-# One kube-apiserver that keeps events, leases, and everything else in three clusters, sized for 10,000 nodes (docs/production.md).
+# One kube-apiserver that keeps events, leases, and everything else in three clusters, sized for 10,000 nodes as in
+# docs/reference/control-plane-sizes.md.
 # docs/kubernetes-applications.md creates the Secrets. kube-apiserver has one CA file and one certificate for all of its stores, so
 # the clusters share a CA for clients. Between members, each keeps its own.
 ---
