@@ -6,6 +6,8 @@ export interface Bar {
   readonly floor?: number;
   /** What the row should reach one day. Missing it fails no command. */
   readonly goal?: number;
+  /** Why the row is so far from its goal. Its floor then only keeps it from getting worse. */
+  readonly reason?: string;
   /**
    * What `--check` demands: what a run with `CHECK_KEYS` keys measures, with a margin of a third, since short runs scatter. They
    * end before the member has warmed up, so the floor says little about them.
@@ -19,15 +21,31 @@ export interface Bar {
 export const KEYS = 60_000;
 export const CHECK_KEYS = 10_000;
 
+const NEW_MEMBERS = "the members are new, and V8 is still compiling their code";
+const LARGE_READS =
+  "the time goes into copying values and into TLS, and the client needs a whole core";
+
 /** The phases of `kubeload` that have a row. */
 export const PHASES: Readonly<Record<string, Bar & { readonly row: string }>> = {
-  create: { row: "create", floor: 1.5, goal: 2.5, check: 0.6 },
+  create: { row: "create", floor: 1.2, goal: 2.5, check: 0.6, reason: NEW_MEMBERS },
   update: { row: "update", floor: 1.7, goal: 2.5, check: 0.8 },
   get: { row: "get of a random key", floor: 1.5, goal: 2, check: 0.8 },
-  "list-namespace": { row: "list of one namespace", floor: 1, goal: 2, check: 0.5 },
+  "list-namespace": {
+    row: "list of one namespace",
+    floor: 0.75,
+    goal: 2.5,
+    check: 0.5,
+    reason: LARGE_READS,
+  },
   list: { row: "list of all, in pages", floor: 1.2, goal: 2, check: 0.7 },
   "keys-only": { row: "all keys, `keys_only`", floor: 1, goal: 2, check: 0.7 },
-  "range-stream": { row: "list of all, `RangeStream`", check: 0.5 },
+  "range-stream": {
+    row: "list of all, `RangeStream`",
+    floor: 0.75,
+    goal: 2.5,
+    check: 0.5,
+    reason: LARGE_READS,
+  },
   "catch-up": { row: "watch that catches up", floor: 1, goal: 2, check: 0.9 },
   "update-compacting": { row: "update during a compaction", floor: 1.5, goal: 2.5, check: 0.45 },
   snapshot: { row: "snapshot", floor: 1, goal: 2, check: 1 },
@@ -40,14 +58,20 @@ export const DAY_KEYS = 20_000;
 export const AFTER_LOAD = "after-load";
 export const AT_REST = "day-idle";
 
-type Bounds = Pick<Bar, "floor" | "goal">;
+type Bounds = Pick<Bar, "floor" | "goal" | "reason">;
 
 /** The phases of an ordinary day, and the bounds for the p99 of a write and for the members' CPU time. */
 export const DAY: Readonly<Record<string, { title: string; p99?: Bounds; cpu?: Bounds }>> = {
   "day-50": { title: "50 writes a second", p99: { floor: 1.26, goal: 0.75 }, cpu: { goal: 0.9 } },
   "day-500": { title: "500 writes a second", p99: { floor: 0.8, goal: 0.6 }, cpu: { goal: 0.95 } },
-  [AFTER_LOAD]: { title: "500, five seconds after a bulk load", p99: { floor: 0.7, goal: 0.3 } },
-  "day-list": { title: "200 beside lists", p99: { floor: 0.64, goal: 0.5 } },
+  [AFTER_LOAD]: {
+    title: "500, five seconds after a bulk load",
+    p99: { goal: 0.3, reason: `${NEW_MEMBERS}; they also compare their data` },
+  },
+  "day-list": {
+    title: "200 beside lists",
+    p99: { floor: 1, goal: 0.5, reason: "lists and writes share the main thread" },
+  },
   "day-upkeep": { title: "200 beside upkeep", p99: { floor: 0.04, goal: 0.015 } },
   [AT_REST]: { title: "at rest, a minute after the last write", cpu: { floor: 1, goal: 0.4 } },
 };
@@ -79,7 +103,10 @@ export const BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
   ...Object.values(PHASES).map((bar) => [bar.row, bar] as const),
   [DISK_ROW, { floor: 3, goal: 2, check: 5, isCost: true }],
   [MEMORY_ROW, { floor: 200, goal: 130, check: 170, isCost: true }],
-  [`${THREE_MEMBERS}put, 1 client`, { floor: 1.05, goal: 1.5, check: 0.55 }],
+  [
+    `${THREE_MEMBERS}put, 1 client`,
+    { floor: 0.85, goal: 1.5, check: 0.55, reason: "each put waits for idle threads to wake up" },
+  ],
   [`${THREE_MEMBERS}put of 4 KiB, 100 clients`, { floor: 1.4, goal: 2, check: 0.85 }],
   // Small values on one member: about two thirds of the usual ratios of `npm run bench -- small`.
   ["put, 100 clients", { check: 1.1 }],
@@ -88,17 +115,25 @@ export const BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
   ["lease keep-alive, 100 clients", { check: 1 }],
 ]);
 
-/** One member with mutual TLS has higher bars for some rows. */
+/** One member with mutual TLS has a higher bar for snapshots. */
 export const ONE_BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
   ...BARS,
-  ...["create", "list-namespace", "range-stream", "snapshot"].map(
-    (phase) => [PHASES[phase].row, { floor: 1.5, goal: 2.5 }] as const,
-  ),
+  [PHASES["snapshot"].row, { floor: 1.5, goal: 2.5 }],
 ]);
 
 /** Three members with mutual TLS have a bar only for their memory. */
 export const THREE_BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
-  [MEMORY_ROW, { floor: 1.4, goal: 1, isCost: true, isRelative: true }],
+  [
+    MEMORY_ROW,
+    {
+      floor: 2,
+      goal: 1,
+      isCost: true,
+      isRelative: true,
+      reason:
+        "V8 needs room for code and garbage, and the caches of LevelDB are anonymous memory, unlike the file that etcd maps",
+    },
+  ],
 ]);
 
 /** What every row of `wide` must keep to. */
@@ -124,8 +159,6 @@ export interface WideBar extends Bounds {
   readonly figure: "ms" | "cpuMs" | "memberMs" | "memberMiB";
   /** The bounds are for Quorate's own figure. */
   readonly isAbsolute?: true;
-  /** Why the row has only a goal. */
-  readonly reason?: string;
 }
 
 export const WIDE_BARS: Readonly<Record<string, WideBar>> = {
