@@ -3,7 +3,6 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { ownCommit } from "../../src/process/commit.ts";
 import { buildSlowDisk } from "../support/sickness.ts";
 import { Pki } from "../support/tls.ts";
 import { type Bar, BARS, DAY_BARS, KEYS, ONE_BARS, THREE_BARS, THREE_MEMBERS } from "./bars.ts";
@@ -145,8 +144,7 @@ const disk = (durableWriteSeconds() * 1000).toFixed(2);
 console.log(
   `${availableParallelism()} cores for servers and client, ${disk} ms for a durable write`,
 );
-const commit = ownCommit().replace(/(?<=^\w{8})\w+/, "");
-const source = `The next two sections are from one run with ${rounds} ${rounds === 1 ? "round" : "rounds"}, at commit ${commit}.
+const source = `The next two tables have the medians of ${rounds} ${rounds === 1 ? "round" : "rounds"}.
 The machine has ${availableParallelism()} cores (${cpus()[0]?.model}), and a durable write takes ${disk} ms.`;
 const names = positionals.length > 0 ? positionals : DEFAULT_TABLES;
 const options = { ...values, sides, rounds, tls: secure.tls, interrupted: interruption.signal };

@@ -6,7 +6,7 @@ import { ratioCell, withBlocks } from "./page-blocks.ts";
 export const DEFAULT_TABLES = ["day", "three", "one", "plain"] as const;
 export type Run = Readonly<Record<(typeof DEFAULT_TABLES)[number], Figures>>;
 
-/** `source` names the commit and the machine. */
+/** `source` names the rounds and the machine. */
 export function withFigures(page: string, run: Run, source: string): string {
   return withBlocks(page, "bench", {
     source,

@@ -72,7 +72,7 @@ async function repeat(result: Result, scenes: Scenes, repetition: number): Promi
       );
     } catch (thrown) {
       const isCheckout = !scene.isEtcd && scene.side !== "quorate";
-      if (isCheckout && String(thrown).includes("unknown command")) result.isSkipped = true;
+      if (isCheckout && /unknown (command|flag)/.test(String(thrown))) result.isSkipped = true;
       else result.failure ??= `${scene.side}: ${String(thrown).trim()}`;
     }
   }
