@@ -19,10 +19,13 @@ before(async () => {
 after(() => cluster.stop());
 
 /** Passes on the client's bytes once in each round trip. Returns the most that the member has sent between two such moments. */
-async function mostInOneTrip(use: (endpoint: string) => Promise<unknown>): Promise<number> {
+async function mostInOneTrip(
+  use: (endpoint: string) => Promise<unknown>,
+  of = cluster,
+): Promise<number> {
   let most = 0;
   const proxy = createServer({ noDelay: true }, (client) => {
-    const member = connect(Number(new URL(cluster.member(0).clientUrl).port), "127.0.0.1");
+    const member = connect(Number(new URL(of.member(0).clientUrl).port), "127.0.0.1");
     let bytes = 0;
     member.on("data", ({ length }) => (most = Math.max(most, (bytes += length)))).pipe(client);
     const trips = setInterval(() => {
@@ -69,3 +72,11 @@ for (const save of [
     const most = await mostInOneTrip((to) => succeeds(...save, path, `--endpoints=${to}`));
     assert.ok(most > 200 * KIB, `${most} bytes`);
   });
+
+it("snapshot save --keep-log keeps the small window, so that its renewals are not delayed", async () => {
+  await using small = await Cluster.start({ product: "quorate", members: 1 });
+  await withClient(small.member(0), (client) => putMany(client, "k", 6, 100_000));
+  const save = ["snapshot", "save", join(small.folder, "seed.db"), "--keep-log=1m"];
+  const most = await mostInOneTrip((to) => succeeds(...save, `--endpoints=${to}`), small);
+  assert.ok(most < 200 * KIB, `${most} bytes`);
+});

@@ -116,13 +116,8 @@ function resolveFlagConflicts(
   };
 }
 
-function clientOf(flags: RemoteFlags): Client {
-  return new Client({
-    ...connectionOf(flags),
-    user: userOf(flags),
-    ...TIMEOUTS,
-    ...DOWNLOAD_OPTIONS,
-  });
+function clientOf(flags: RemoteFlags, more: Partial<ClientOptions> = {}): Client {
+  return new Client({ ...connectionOf(flags), user: userOf(flags), ...TIMEOUTS, ...more });
 }
 
 async function save(
@@ -133,7 +128,8 @@ async function save(
 ): Promise<SavedSnapshot> {
   const member = describeEndpoint(flags.endpoints);
   try {
-    await using client = clientOf(flags);
+    // The keeper's calls must not wait behind a large window. Behind a load balancer, a second connection could reach another member.
+    await using client = clientOf(flags, keepLogMs === null ? DOWNLOAD_OPTIONS : {});
     using progress = new Progress(io, "receiving", 0);
     using keeper = new LogKeeper(client);
     const saved = await saveSnapshot(client, path, io, (piece, receivedBytes) => {
