@@ -128,7 +128,7 @@ async function save(
 ): Promise<SavedSnapshot> {
   const member = describeEndpoint(flags.endpoints);
   try {
-    // The keeper's calls must not wait behind a large window. Behind a load balancer, a second connection could reach another member.
+    // The keeper's calls must not wait behind a large window, and a second connection could reach another member.
     await using client = clientOf(flags, keepLogMs === null ? DOWNLOAD_OPTIONS : {});
     using progress = new Progress(io, "receiving", 0);
     using keeper = new LogKeeper(client);

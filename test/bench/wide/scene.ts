@@ -24,7 +24,7 @@ export const VERSIONED = { key: "/versioned", last: "the-last-version" };
 
 const PUTS_PER_TXN = 100;
 const WRITERS = 16;
-/** The default cache holds all values of a small store, and few of a large one. The growth of a read would compare hits with misses. */
+/** The default cache holds a whole small store, so the growth of a read would compare hits with misses. */
 const TENTH_OF_CACHE = `--value-cache-bytes=${Math.round((8 * 2 ** 20) / 10)}`;
 
 /** `keys` is the size of the largest store. */

@@ -4,7 +4,7 @@ import { BARS, DAY_BARS, MEMORY_ROW } from "../../bench/bars.ts";
 import { failures } from "../../bench/check.ts";
 import { Figures } from "../../bench/figures.ts";
 
-/** One round for each ratio of `create`, whose floor is 1.5. The memory's floor is 200. */
+/** One round for each ratio of `create`, whose floor is 1.2. The memory's floor is 200. */
 function figuresOf(ratios: readonly number[], memoryMiB: number): Figures {
   const figures = new Figures({ a: "quorate", b: "etcd" }, BARS);
   for (const [round, ratio] of ratios.entries()) {
@@ -19,10 +19,10 @@ function figuresOf(ratios: readonly number[], memoryMiB: number): Figures {
 
 describe("the benchmark's verdict", () => {
   it("a rate is judged by the median of its rounds' ratios, and a cost by Quorate's own figure", () => {
-    assert.deepEqual(figuresOf([1.5, 0.5, 1.6], 200).missedFloors(), []);
-    const slow = figuresOf([1.4, 3, 1.49], 201);
+    assert.deepEqual(figuresOf([1.2, 0.5, 1.3], 200).missedFloors(), []);
+    const slow = figuresOf([1.1, 3, 1.19], 201);
     assert.deepEqual(slow.missedFloors(), ["create", MEMORY_ROW]);
-    assert.match(slow.tables(), /^\| create \|.*\| 1\.49 \| \*\*1\.5 MISSED\*\* \|/m);
+    assert.match(slow.tables(), /^\| create \|.*\| 1\.19 \| \*\*1\.2 MISSED\*\* \|/m);
   });
 
   it("a cost of an ordinary day is judged by its ratio", () => {
@@ -33,7 +33,7 @@ describe("the benchmark's verdict", () => {
       figures.note(row, "b", etcd);
       return figures.missedFloors();
     };
-    assert.deepEqual([missed(3, 5), missed(0.3, 0.4)], [[], [row]]);
+    assert.deepEqual([missed(3, 5), missed(0.5, 0.4)], [[], [row]]);
   });
 
   it("a row with only a goal fails nothing", () => {

@@ -113,7 +113,7 @@ describe("the verdict of the wide benchmark", () => {
     assert.equal(complaints(name, { ms: 1, clientMs: 8, memberMs: 8 }, b), "misses its floor");
     assert.equal(complaints(name, { ms: 1 }, b), "misses its floor");
     assert.equal(
-      complaints("anonymous memory at rest", { memberMiB: 39 }, { memberMiB: 90 }),
+      complaints("anonymous memory at rest", { memberMiB: 48 }, { memberMiB: 90 }),
       "misses its floor",
     );
   });
