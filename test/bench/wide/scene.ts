@@ -24,8 +24,6 @@ export const VERSIONED = { key: "/versioned", last: "the-last-version" };
 
 const PUTS_PER_TXN = 100;
 const WRITERS = 16;
-/** The default cache holds a whole small store, so the growth of a read would compare hits with misses. */
-const TENTH_OF_CACHE = `--value-cache-bytes=${Math.round((8 * 2 ** 20) / 10)}`;
 
 /** `keys` is the size of the largest store. */
 export function storesOf(keys: number): Store[] {
@@ -70,9 +68,7 @@ export class Scene implements AsyncDisposable {
     const folder = folderOf(side === "etcd" ? firstSide : side);
     const entry = entries.map((path) => join(folder, path)).find(existsSync);
     const scene = new Scene(side, store, await import(entry));
-    const flags = scene.isEtcd || store.tenth !== undefined ? [] : [TENTH_OF_CACHE];
-    const cluster = await scene.prepare(1, scene.lifetime);
-    scene.enter(await scene.start(cluster, ...flags), scene.lifetime);
+    scene.enter(await scene.start(await scene.prepare(1, scene.lifetime)), scene.lifetime);
     await scene.#fill();
     return scene;
   }
