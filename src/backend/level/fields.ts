@@ -85,10 +85,19 @@ export function packFields(
       ends[nextKey++ - firstKey] = written;
     }
   }
-  const fields = bytes.subarray(0, written);
-  if (nextKey < endKey || crc32(fields) !== expectedCrc >>> 0) return null;
-  const fillsBuffer = written >= FILLED_SHARE_MIN * bytes.buffer.byteLength;
-  return { bytes: fillsBuffer ? fields : copyBytes(fields), from: firstKey, ends };
+  return nextKey < endKey ? null : checked(bytes.subarray(0, written), expectedCrc, firstKey, ends);
+}
+
+/** This is not a part of `packFields`, because V8 would discard that loop's optimized code at each branch that is new here. */
+function checked(
+  fields: Buffer,
+  crc: number,
+  from: number,
+  ends: Uint32Array,
+): PackedFields | null {
+  if (crc32(fields) !== crc >>> 0) return null;
+  const fillsBuffer = fields.length >= FILLED_SHARE_MIN * fields.buffer.byteLength;
+  return { bytes: fillsBuffer ? fields : copyBytes(fields), from, ends };
 }
 
 /** Compares the key number `at` with the first `length` bytes of `other`. */
