@@ -210,7 +210,7 @@ export async function checkPermissions(
   if (key === undefined) return;
   const rehearseAll = async (part: readonly Step[]): Promise<never[]> => {
     const deletes = part.map((step) => op.delete(step.key));
-    await rehearse(client, part[0]?.key ?? key, deletes);
+    await rehearse(client, key, deletes);
     return [];
   };
   try {
