@@ -11,7 +11,7 @@ const RANGE = process.env["QUORATE_TEST_PROTOCOLS"]?.split(" ");
 registerHooks({
   load: (url, context, next) => {
     const loaded = next(url, context);
-    if (RANGE === undefined || !url.endsWith("/node/peer/handshake.ts")) return loaded;
+    if (RANGE === undefined || !url.endsWith("/node/replica/peer/handshake.ts")) return loaded;
     const put = (text: string, name: string, value = ""): string => {
       const found = new RegExp(`${name} = \\d+`).exec(text)?.[0];
       if (found === undefined) throw new Error(`handshake.ts has no constant ${name}`);
