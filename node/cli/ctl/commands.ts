@@ -1,4 +1,5 @@
 /** All commands of `quorate ctl`. */
+import { ALARM_COMMANDS } from "./alarm.ts";
 import { AUTH_COMMANDS } from "./auth.ts";
 import { CHECK_PERF_COMMAND } from "./check-perf.ts";
 import { COMPLETION_COMMAND } from "./completion.ts";
@@ -42,6 +43,7 @@ const ABBREVIATED: readonly CtlCommand[] = [
   ...MEMBER_COMMANDS,
   ...ENDPOINT_COMMANDS,
   SNAPSHOT_COMMAND,
+  ...ALARM_COMMANDS,
   ...MAINTENANCE_COMMANDS,
   VERSION_COMMAND,
   ...AUTH_COMMANDS,

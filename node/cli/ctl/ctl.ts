@@ -46,6 +46,7 @@ export const FREQUENT_COMMANDS: ReadonlyMap<string, Load> = new Map<string, Load
   ["get", loadKv],
   ["put", loadKv],
   ["del", loadKv],
+  ["compaction", loadKv],
   ["txn", async () => [(await import("./txn.ts")).TXN_COMMAND]],
   ["watch", async () => [(await import("./watch.ts")).WATCH_COMMAND]],
   ["lease", loadLease],
@@ -56,6 +57,7 @@ export const FREQUENT_COMMANDS: ReadonlyMap<string, Load> = new Map<string, Load
   ["role", async () => (await import("./role.ts")).ROLE_COMMANDS],
   ["member", async () => (await import("./member.ts")).MEMBER_COMMANDS],
   ["endpoint", async () => (await import("./endpoint.ts")).ENDPOINT_COMMANDS],
+  ["alarm", async () => (await import("./alarm.ts")).ALARM_COMMANDS],
   ["export", async () => [(await import("./config/export-command.ts")).EXPORT_COMMAND]],
   ["version", async () => [(await import("./version.ts")).VERSION_COMMAND]],
 ]);

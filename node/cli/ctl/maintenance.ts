@@ -1,55 +1,13 @@
-/** The commands `alarm`, `defrag`, `move-leader`, and `downgrade` of `quorate ctl`. Their output follows that of etcdctl. */
-import {
-  AlarmAction,
-  type AlarmMember,
-  type AlarmResponse,
-  AlarmType,
-  DowngradeAction,
-} from "../../../src/api/gen/maintenance.ts";
+/** The commands `defrag`, `move-leader`, and `downgrade` of `quorate ctl`. Their output follows that of etcdctl. */
+import { DowngradeAction } from "../../../src/api/gen/maintenance.ts";
 import { Maintenance } from "../../../src/api/gen/methods.ts";
-import { isFreeze } from "../../../src/api/freeze-alarm.ts";
 import { durationText } from "../../../src/base/time-text.ts";
-import * as flag from "../../../src/process/flag.ts";
-import { actsAsEtcdTool } from "../../base/runtime/program.ts";
-import { type Context, command, headerFields } from "./context.ts";
+import { type Context, command } from "./context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "./endpoint.ts";
-import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
+import { badArgs, Exit, messageOf } from "./exit.ts";
 import { DEFRAG_FLAGS, defragDirectory } from "./files.ts";
-import { FIELD_FORMATS, MESSAGE_FORMATS } from "./globals.ts";
+import { MESSAGE_FORMATS } from "./globals.ts";
 import { memberIdOf } from "./member-id.ts";
-
-const ALARM_NAMES: Readonly<Record<number, string>> = {
-  [AlarmType.none]: "NONE",
-  [AlarmType.nospace]: "NOSPACE",
-  [AlarmType.corrupt]: "CORRUPT",
-};
-
-function alarmName(alarm: number): string {
-  return ALARM_NAMES[alarm] ?? String(alarm);
-}
-
-function showAlarms(ctl: Context, answer: AlarmResponse): void {
-  ctl.show({
-    message: ["AlarmResponse", answer],
-    simple: () =>
-      answer.alarms
-        .map(({ memberId, alarm }) => `memberID:${memberId} alarm:${alarmName(alarm)} \n`)
-        .join(""),
-    fields: () =>
-      (answer.header === null ? "" : headerFields(answer.header, ctl.isHex)) +
-      answer.alarms
-        .map(
-          ({ memberId, alarm }) =>
-            `"MemberID" : ${memberId.toString(ctl.isHex ? 16 : 10)}\n"AlarmType" : ${alarmName(alarm)}\n\n`,
-        )
-        .join(""),
-  });
-}
-
-async function fetchAlarms(ctl: Context): Promise<AlarmResponse> {
-  const request = { action: AlarmAction.get, memberId: 0n, alarm: AlarmType.none };
-  return await (await ctl.client()).call(Maintenance.alarm, request, "read");
-}
 
 function downgradeRunner(action: keyof typeof DowngradeAction): (ctl: Context) => Promise<void> {
   return async (ctl) => {
@@ -73,40 +31,6 @@ function downgradeRunner(action: keyof typeof DowngradeAction): (ctl: Context) =
 }
 
 export const MAINTENANCE_COMMANDS = [
-  command({
-    words: "alarm list",
-    help: "lists the alarms",
-    formats: FIELD_FORMATS,
-    misuse: "alarm list command accepts no arguments",
-    async run(ctl) {
-      showAlarms(ctl, await fetchAlarms(ctl));
-    },
-  }),
-  command({
-    words: "alarm disarm",
-    help: "disarms all alarms",
-    flags: {
-      unfreeze: flag.boolean(
-        actsAsEtcdTool(),
-        "also disarm the alarm that has stopped writes since another cluster took over; stop that cluster first",
-      ),
-    },
-    formats: FIELD_FORMATS,
-    misuse: "alarm disarm command accepts no arguments",
-    async run(ctl) {
-      const active = await fetchAlarms(ctl);
-      if (!ctl.flags.unfreeze && active.alarms.some(isFreeze))
-        throw new CtlError(
-          Exit.error,
-          "another cluster has taken over from this one, or is about to, so both would accept writes. To give up that cluster and its writes, stop it, and add --unfreeze",
-        );
-      const client = await ctl.client();
-      const disarmed: AlarmMember[] = [];
-      for (const alarm of active.alarms) disarmed.push(...(await client.maintenance.disarm(alarm)));
-      // No header, since this combines several responses.
-      showAlarms(ctl, { header: null, alarms: disarmed });
-    },
-  }),
   command({
     words: "downgrade validate",
     usage: "VERSION",
