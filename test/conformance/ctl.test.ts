@@ -385,9 +385,12 @@ describe("quorate ctl", () => {
         return [ours.stdout, theirs.stdout];
       };
       await both("put k v");
+      // Together, these are printed in several pieces.
+      for (const key of ["a", "b", "c"]) await both(`put ${key} ${key.repeat(100_000)}`);
       for (const command of [
         "get k",
         "get '' --prefix",
+        "get '' --prefix --limit=1",
         "member list",
         "alarm list",
         "role list",

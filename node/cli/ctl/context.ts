@@ -89,7 +89,7 @@ export interface Shown {
   readonly table?: readonly [header: readonly string[], rows: readonly (readonly string[])[]];
   /** Overrides the JSON of `message`. A newline is added. */
   readonly json?: (out: OutputBuffer) => string | Pieces;
-  readonly protobuf?: () => Uint8Array;
+  readonly protobuf?: (out: OutputBuffer) => Uint8Array | Pieces;
 }
 
 /** What a running command works with. It may read the flags in `OwnFlags` in addition to the global flags. */

@@ -3,8 +3,10 @@ import { KV } from "../../../src/api/gen/methods.ts";
 import {
   type DeleteRangeRequest,
   type DeleteRangeResponse,
+  encodeRangeResponse,
   type RangeResponse,
   rangeRequest,
+  rangeResponse,
 } from "../../../src/api/gen/kv.ts";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
 import { CompactedError } from "../../../src/client/error.ts";
@@ -30,6 +32,7 @@ import {
   simplePut,
   simpleRows,
 } from "./kv-text.ts";
+import type { OutputBuffer, Pieces } from "./output-buffer.ts";
 import { readValue } from "./too-large.ts";
 
 /** How long `del KEY RANGE_END` waits without --range, so that the user can interrupt it. */
@@ -40,7 +43,20 @@ export function shownRange({ isHex }: Context, answer: RangeResponse, isValueOnl
     message: ["RangeResponse", answer],
     simple: (out) => simpleRows(out, answer.kvs, { isHex, isValueOnly }),
     fields: (out) => fieldsRange(out, answer, isHex),
+    protobuf: (out) => protobufRange(out, answer),
   };
+}
+
+/** In protobuf, encoded messages that follow each other are one message. So the rows can be encoded one at a time. */
+function* protobufRange(out: OutputBuffer, { header, kvs, more, count }: RangeResponse): Pieces {
+  const write = (part: Partial<RangeResponse>): unknown =>
+    out.raw(encodeRangeResponse(rangeResponse(part)));
+  write({ header });
+  for (const row of kvs) {
+    write({ kvs: [row] });
+    if (out.isFull) yield out.take();
+  }
+  write({ more, count });
 }
 
 async function showDecoded(
