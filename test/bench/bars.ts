@@ -22,8 +22,7 @@ export const KEYS = 60_000;
 export const CHECK_KEYS = 10_000;
 
 const NEW_MEMBERS = "the members are new, and V8 is still compiling their code";
-const LARGE_READS =
-  "the time goes into copying values and into TLS, and the client needs a whole core";
+const LARGE_READS = "the kernel, TLS, and copies of the values take a third or more of the time";
 
 /** The phases of `kubeload` that have a row. */
 export const PHASES: Readonly<Record<string, Bar & { readonly row: string }>> = {
@@ -66,7 +65,7 @@ export const DAY: Readonly<Record<string, { title: string; p99?: Bounds; cpu?: B
   "day-500": { title: "500 writes a second", p99: { floor: 0.8, goal: 0.6 }, cpu: { goal: 0.95 } },
   [AFTER_LOAD]: {
     title: "500, five seconds after a bulk load",
-    p99: { goal: 0.3, reason: `${NEW_MEMBERS}; they also compare their data` },
+    p99: { goal: 0.3, reason: NEW_MEMBERS },
   },
   "day-list": {
     title: "200 beside lists",
@@ -105,7 +104,12 @@ export const BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
   [MEMORY_ROW, { floor: 200, goal: 130, check: 170, isCost: true }],
   [
     `${THREE_MEMBERS}put, 1 client`,
-    { floor: 0.85, goal: 1.5, check: 0.55, reason: "each put waits for idle threads to wake up" },
+    {
+      floor: 0.85,
+      goal: 1.5,
+      check: 0.55,
+      reason: `${NEW_MEMBERS}; each put also wakes their idle threads`,
+    },
   ],
   [`${THREE_MEMBERS}put of 4 KiB, 100 clients`, { floor: 1.4, goal: 2, check: 0.85 }],
   // Small values on one member: about two thirds of the usual ratios of `npm run bench -- small`.
@@ -130,8 +134,7 @@ export const THREE_BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
       goal: 1,
       isCost: true,
       isRelative: true,
-      reason:
-        "V8 needs room for code and garbage, and the caches of LevelDB are anonymous memory, unlike the file that etcd maps",
+      reason: "two thirds are V8's heaps and large buffers, and a quarter is the heap of malloc",
     },
   ],
 ]);
@@ -190,7 +193,12 @@ export const WIDE_BARS: Readonly<Record<string, WideBar>> = {
   "snapshot status $snapshot": { figure: "cpuMs", goal: 1, reason: CHECKS },
   "ctl get --prefix -w fields": { figure: "cpuMs", floor: 1.5, goal: 1 },
   "ctl get --prefix --hex": { figure: "cpuMs", floor: 1.5, goal: 1 },
-  "/metrics": { figure: "memberMs", floor: 1.5, goal: 1 },
+  "/metrics": {
+    figure: "memberMs",
+    floor: 3,
+    goal: 1,
+    reason: "prom-client formats 3,000 lines, in code that runs too rarely to be optimized",
+  },
   "ctl watch, one key's versions": { figure: "memberMs", floor: 1.5, goal: 1 },
   "anonymous memory at rest": {
     figure: "memberMiB",

@@ -56,6 +56,7 @@ const SLOW: ReadonlySet<string> = new Set(["slow-readers", "slow-uploads"]);
  * In these rows, etcd's rate is only a goal, and the ratio to the release is the floor. They fill two cores, and three new
  * members spend much of so short a trial on compiling their code, and on running it before that. The other reasons:
  * - Each value of an import takes new memory for its entry and its record, which costs page faults and full collections.
+ * - A list spends a quarter of its time in the kernel, in TLS, and in copies, and the client takes a third of the CPU time.
  * - A new connection costs Node more than it costs Go, in OpenSSL's handshake and in setting up the socket.
  */
 const RATE_IS_GOAL: ReadonlySet<string> = new Set([
@@ -66,6 +67,9 @@ const RATE_IS_GOAL: ReadonlySet<string> = new Set([
   "import",
   "service-import",
   "connections",
+  "pages",
+  "spread-lists",
+  "streams",
   "service-txn-list",
 ]);
 

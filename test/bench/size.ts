@@ -38,14 +38,14 @@ const STORES: Readonly<Record<string, Store>> = {
     ],
   },
   large: copiesOf(375_000, "8,8", [
-    [TIMES.catchUp, { ...TIME, goal: 0.5 }],
-    [TIMES.restore, { ...TIME, goal: 0.5 }],
+    [TIMES.catchUp, { ...TIME, floor: 1.5, goal: 0.5, reason: "both members share two cores" }],
+    [TIMES.restore, { ...TIME, floor: 1.5, goal: 0.5, reason: "both products wait for the disk" }],
   ]),
   // The restore is far from its goal: etcd copies a file, and Quorate inserts each record and builds the index of the keys.
   small: copiesOf(3_000_000, "0.1,0.1", [
     [TIMES.catchUp, { ...TIME, floor: 2, goal: 1 }],
-    [TIMES.restore, { ...TIME, floor: 15, goal: 2 }],
-    [TIMES.restoreAndStart, { ...TIME, goal: 0.5 }],
+    [TIMES.restore, { ...TIME, floor: 7, goal: 2 }],
+    [TIMES.restoreAndStart, { ...TIME, floor: 1.5, goal: 0.5 }],
   ]),
 };
 
