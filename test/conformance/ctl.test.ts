@@ -222,6 +222,7 @@ describe("quorate ctl", () => {
     ...formats("alarm list"),
     "alarm disarm",
     "alarm disarm -w json",
+    "alarm disarm -w fields",
     "alarm list more",
     "put a 1",
     "put a 2",

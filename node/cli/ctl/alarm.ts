@@ -1,4 +1,5 @@
 /** The `alarm` commands of `quorate ctl`. Their output follows that of etcdctl. */
+import { responseHeader } from "../../../src/api/gen/header.ts";
 import {
   AlarmAction,
   type AlarmMember,
@@ -31,7 +32,7 @@ function showAlarms(ctl: Context, answer: AlarmResponse): void {
         .map(({ memberId, alarm }) => `memberID:${memberId} alarm:${alarmName(alarm)} \n`)
         .join(""),
     fields: () =>
-      (answer.header === null ? "" : headerFields(answer.header, ctl.isHex)) +
+      headerFields(answer.header ?? responseHeader(), ctl.isHex) +
       answer.alarms
         .map(
           ({ memberId, alarm }) =>
