@@ -154,7 +154,7 @@ const CONVERTS = "etcd sends its file, whereas Quorate converts and verifies eac
 const REPLAYS = "LevelDB's iterator allocates two buffers for each record";
 const COMPACTS = "each record is looked up in the index";
 const COLLECTS = "the command's buffers cause full collections";
-const RESTORES = "each record is verified and inserted, and the start builds the index";
+export const RESTORES = "each record is verified and inserted, and the start builds the index";
 const CHECKS = "the command builds an index to count the keys, in code that V8 has yet to compile";
 
 /** The rows of `wide` to which `WIDE.ofEtcd` does not apply, each with the reason. */

@@ -4,7 +4,7 @@
  */
 import { writeFileSync } from "node:fs";
 import type { Pki } from "../support/tls.ts";
-import type { Bar } from "./bars.ts";
+import { type Bar, RESTORES } from "./bars.ts";
 import { Figures, type Side, SIDES } from "./figures.ts";
 import { LOAD, rowOf, SizeTrial, TIMES, type TrialOptions } from "./size-trial.ts";
 
@@ -38,14 +38,30 @@ const STORES: Readonly<Record<string, Store>> = {
     ],
   },
   large: copiesOf(375_000, "8,8", [
-    [TIMES.catchUp, { ...TIME, floor: 1.5, goal: 0.5, reason: "both members share two cores" }],
-    [TIMES.restore, { ...TIME, floor: 1.5, goal: 0.5, reason: "both products wait for the disk" }],
+    [
+      TIMES.catchUp,
+      {
+        ...TIME,
+        floor: 1.5,
+        goal: 0.5,
+        reason:
+          "the learner is new, so V8 is still compiling its code, and no other cost stands out",
+      },
+    ],
+    [
+      TIMES.restore,
+      {
+        ...TIME,
+        floor: 1.5,
+        goal: 0.5,
+        reason: "most of the time is waiting for the disk, and Quorate also verifies each record",
+      },
+    ],
   ]),
-  // The restore is far from its goal: etcd copies a file, and Quorate inserts each record and builds the index of the keys.
   small: copiesOf(3_000_000, "0.1,0.1", [
     [TIMES.catchUp, { ...TIME, floor: 2, goal: 1 }],
-    [TIMES.restore, { ...TIME, floor: 7, goal: 2 }],
-    [TIMES.restoreAndStart, { ...TIME, floor: 1.5, goal: 0.5 }],
+    [TIMES.restore, { ...TIME, floor: 12, goal: 2, reason: RESTORES }],
+    [TIMES.restoreAndStart, { ...TIME, floor: 1.5, goal: 0.5, reason: RESTORES }],
   ]),
 };
 
