@@ -169,6 +169,7 @@ export const WIDE_EXCUSES: Readonly<Record<string, string>> = {
   "ctl watch, all history": REPLAYS,
   "/v3/watch of all history": REPLAYS,
   "Client.watch, Watch.run, Watch.close: all history": REPLAYS,
+  "ctl defrag --data-dir=$stoppedCopy": "the start of the command takes half of the time",
   "Kv.compact": COMPACTS,
   "ctl get --prefix": COLLECTS,
   "ctl get --prefix --stream": COLLECTS,
