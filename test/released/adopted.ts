@@ -24,8 +24,9 @@ export const LEASE = 7004n;
 /** It has one version from etcd, and then one from each of `AUTHORS`. */
 export const KEY = "config";
 export const AUTHORS = ["ann", "root", "ann"] as const;
+const ANN = { user: "ann", address: "192.0.2.1" };
 
-/** Their causes take TLS, a second cluster, or damage, so the recording appends them with the release's own writer. */
+/** Their causes take TLS, more members, damage, or a loss of history, so the recording appends them with the release's own writer. */
 const RARE_EVENTS: readonly NewEvent[] = [
   { kind: "slowCalls", cause: "apply", count: 3, allCalls: 40, method: "KV/Put", user: "ann" },
   { kind: "rejectedConnections", cause: "clientTls", address: "192.0.2.1", reason: "expired" },
@@ -39,6 +40,9 @@ const RARE_EVENTS: readonly NewEvent[] = [
   { kind: "stuckClient", cause: "futureRevision", address: "192.0.2.1", user: "ann", count: 90 },
   { kind: "failedCalls", cause: "gaveUpWaiting", count: 2, method: "Lock/Lock", user: "ann" },
   { kind: "failedCalls", cause: TURNED_AWAY, count: 4, address: "192.0.2.1", reason: "no TLS" },
+  { kind: "memberChanged", cause: "removedWhileDown", peer: 0xa1n, ...ANN },
+  { kind: "compacted", cause: "", count: 2, revision: 3, ...ANN },
+  { kind: "expiringCertificate", cause: "", count: 5, totalMs: 86_400_000, ...ANN },
 ];
 
 export type StoredEvent = Readonly<Record<string, string>>;

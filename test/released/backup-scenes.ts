@@ -1,5 +1,6 @@
 /** Like `operator-scenes.ts`, for the fields that say where a cluster's data came from, and what has become of its backups. */
 import type { QuorateClusterSpec } from "../../operator/api/gen/types.ts";
+import { GIVE_UP_ANNOTATION } from "../../operator/backup/names.ts";
 import { QUORATE_BACKUP, QUORATE_BACKUP_SCHEDULE } from "../../operator/kube/resources.ts";
 import { Bucket } from "../model/operator/disaster/bucket.ts";
 import {
@@ -16,6 +17,7 @@ import { at, BackupSandbox, backupSpec, RESULT } from "../model/operator/backup-
 
 /** The ID of a cluster that has used the bucket before. */
 const EARLIER = "abc";
+const DIFFERENCE = { time: "2026-01-05T12:00:00Z", members: ["kv-2"] };
 
 function withBucket(
   spec: Partial<QuorateClusterSpec>,
@@ -122,4 +124,28 @@ export async function holdBackup(): Promise<void> {
   const spec = { schedule: "@daily", retention: { keepLast: 1 }, backupTemplate };
   await sandbox.make(QUORATE_BACKUP_SCHEDULE, "kv", { spec });
   await sandbox.settleSchedule("kv");
+}
+
+/** The archiver has seen members differ, and the operator compares them. */
+export function compareForArchive(): Promise<void> {
+  return withBucket({ replicas: 3 }, async (sandbox) => {
+    const { time } = sandbox;
+    await time.until("it is settled", 10 * MINUTE, () => sandbox.isSettled(3));
+    sandbox.archives.report = () => ({ difference: DIFFERENCE });
+    const isCompared = (): boolean =>
+      sandbox.journal?.handledDifferences !== undefined &&
+      sandbox.journal.comparisonRequestedAt === undefined;
+    await time.until("they are compared", 10 * MINUTE, isCompared);
+  });
+}
+
+/** A backup has seen members differ, and the user has given up its data. */
+export async function giveUpBackup(): Promise<void> {
+  const sandbox = new BackupSandbox();
+  await sandbox.furnish();
+  const metadata = { ...at("odd"), annotations: { [GIVE_UP_ANNOTATION]: "true" } };
+  await sandbox.make(QUORATE_BACKUP, "odd", { metadata, spec: backupSpec() });
+  await sandbox.settle(at("odd"));
+  await sandbox.succeed("odd-backup", { ...RESULT, difference: DIFFERENCE });
+  await sandbox.settle(at("odd"));
 }

@@ -19,14 +19,27 @@ async function untilStalled(sandbox: Sandbox): Promise<void> {
   await sandbox.time.until("it is stalled", 90 * MINUTE, isStalled);
 }
 
-/** The user releases a mismatch of the daily comparison. An alarm then gets the member fenced, and a task gives it up. */
+/** The daily comparison finds no majority, because the third member has a copy that is no witness. The user releases the hold. */
+export function releaseSplit(): Promise<void> {
+  return settled(9, async (sandbox) => {
+    const { time, world } = sandbox;
+    sandbox.task("early", { replaceMember: { member: "kv-9" } });
+    world.odd.add(idOf(sandbox, "kv-1"));
+    diskOf(sandbox, "kv-2").snapshots = 7;
+    time.skip(24 * 60 * MINUTE);
+    await time.until("the hold is released", 15 * MINUTE, () => releaseAsTold(sandbox));
+    await time.run(MINUTE);
+  });
+}
+
+/** The daily comparison gets a member fenced. An alarm then causes another comparison, and a task gives the member up. */
 export function outvoteMember(): Promise<void> {
   const act = async (sandbox: Sandbox): Promise<void> => {
     const { time, world } = sandbox;
     sandbox.task("early", { replaceMember: { member: "kv-9" } });
     world.odd.add(idOf(sandbox, "kv-1"));
     time.skip(24 * 60 * MINUTE);
-    await time.until("the hold is released", 15 * MINUTE, () => releaseAsTold(sandbox));
+    await untilStalled(sandbox);
     world.alarms.add("CORRUPT 0");
     await time.until("the alarm is cleared", 15 * MINUTE, () => world.alarms.size === 0);
     sandbox.task("out", { replaceMember: { member: "kv-1" } });

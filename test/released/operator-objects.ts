@@ -1,4 +1,4 @@
-/** Collects the journals, custom resources, and volume claims that the operator writes in its model. */
+/** Collects the journals and their ConfigMaps, custom resources, and volume claims that the operator writes in its model. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -9,8 +9,10 @@ import { runSchedule } from "../model/operator/schedule.ts";
 import { recordAccess } from "./access.ts";
 import {
   checkBackup,
+  compareForArchive,
   dismissHistories,
   findNothing,
+  giveUpBackup,
   holdBackup,
   restoreNewest,
 } from "./backup-scenes.ts";
@@ -18,6 +20,7 @@ import {
   outvoteMember,
   recoverOverDoubt,
   refuseSeed,
+  releaseSplit,
   restoreDataBeforeSeed,
   restoreOverDoubt,
 } from "./data-scenes.ts";
@@ -30,12 +33,13 @@ import {
   replaceWithSurge,
   restoreDeletedUsers,
   restoreThroughRelay,
+  sampleRevisions,
   upgradeWithLimits,
 } from "./operator-scenes.ts";
 import { invalidFields, type Resource } from "./validation.ts";
 
 const RUNS = 66;
-const SCENES = [
+export const SCENES: readonly (() => Promise<unknown>)[] = [
   abandonReplacement,
   replaceWithSurge,
   upgradeWithLimits,
@@ -50,17 +54,21 @@ const SCENES = [
   checkBackup,
   abandonRemoval,
   holdBackup,
+  releaseSplit,
   outvoteMember,
   restoreOverDoubt,
   recoverOverDoubt,
   restoreDataBeforeSeed,
   refuseSeed,
+  sampleRevisions,
+  compareForArchive,
+  giveUpBackup,
 ];
 /** Other keys are indexes, or names that a user has chosen. */
 const FIELD_NAME = /^([a-zA-Z]+|quorate\.io\/[a-z-]+)$/;
 /** Each value of these fields counts as a field of its own. */
 const PATHS_WITH_CASES =
-  /\.(bootstrapped\.reason|archive\.path|authentication|doubts\.reason|isConfirmed|isFromSeed|setAside\.cause|confirmed)$/;
+  /\.(bootstrapped\.reason|archive\.path|authentication|doubts\.reason|isConfirmed|isFromSeed|setAside\.cause|confirmed|membersDiffer|unsafe\.\w+)$/;
 const SAMPLES = new URL("../../manifests/samples/", import.meta.url);
 
 /** Keeps the objects that have a field which no earlier one had. */
@@ -86,6 +94,7 @@ class Novelties {
 
 export async function recordOperatorObjects(target: string): Promise<void> {
   const [journals, resources, claims] = [new Novelties(), new Novelties(), new Novelties()];
+  const configMaps = new Novelties();
   const offer = (object: unknown): void => {
     const {
       apiVersion = "",
@@ -100,6 +109,7 @@ export async function recordOperatorObjects(target: string): Promise<void> {
     const journal = JSON.parse(data.journal) as Journal;
     const { type = "none", step = "none" } = journal.operation ?? {};
     journals.offer(`${type}-${step}`, journal);
+    if (Object.keys(journal.comparison?.witnesses ?? {}).length > 0) configMaps.offer(kind, object);
   };
   for (const file of readdirSync(SAMPLES))
     for (const document of parseAllDocuments(readFileSync(new URL(file, SAMPLES), "utf8")))
@@ -112,6 +122,7 @@ export async function recordOperatorObjects(target: string): Promise<void> {
   for (const scene of SCENES) await scene();
   await recordAccess(target);
   for (let seed = 0; seed < RUNS; seed++) await runSchedule(seed, { strokes: 8 });
-  for (const [name, { kept }] of Object.entries({ journals, resources, claims }))
+  const files = { journals, resources, claims, "config-maps": configMaps };
+  for (const [name, { kept }] of Object.entries(files))
     writeFileSync(join(target, `${name}.json.gz`), gzipSync(JSON.stringify(kept), { level: 9 }));
 }

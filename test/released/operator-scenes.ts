@@ -157,3 +157,14 @@ export function abandonRemoval(): Promise<void> {
     await time.run(MINUTE);
   });
 }
+
+/** The journal samples the revision for a retention that the user has chosen. The user then accepts two risks. */
+export function sampleRevisions(): Promise<void> {
+  const act = async (sandbox: Sandbox): Promise<void> => {
+    const isSampled = (): boolean => sandbox.journal?.revisionSamples !== undefined;
+    await sandbox.time.until("it is sampled", 5 * MINUTE, isSampled);
+    sandbox.edit({ unsafe: { compactBeyondRetention: true, usersWithoutAuth: true } });
+    await sandbox.time.run(MINUTE);
+  };
+  return settled(1, act, { replicas: 1, server: { autoCompaction: { retention: "1h" } } });
+}
