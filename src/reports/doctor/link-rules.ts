@@ -220,7 +220,7 @@ function faultOfCut(
   const severity = isWorthFinding ? findingSeverity : null;
   const fault = { ...period, severity, weight: lastedMs } as const;
 
-  // A peer that records no events and was unreachable for a while may have been restarted. It is reported as having been down.
+  // A peer that has no events from that time may have been restarted. It is reported as having been down.
   const peer = peerWithoutEvents(spells, evidence);
   if (peer !== null && !period.isOngoing) {
     const cause = `${list(spells.map(({ observer }) => observer))} could not reach ${peer}${lasted}. It has no record of why.`;
@@ -298,12 +298,14 @@ function endsOf(spells: readonly Spell[]): string[] {
 }
 
 /**
- * Returns the peer that all spells are about, if that peer records no events that could tell a restart from a cut. Returns null
- * otherwise.
+ * Returns the peer that all spells are about, if that peer has no events from their start that could tell a restart from a cut.
+ * Returns null otherwise.
  */
 function peerWithoutEvents(spells: readonly Spell[], { members }: Evidence): string | null {
-  const found = members.find(
-    ({ name, vitals }) => vitals === null && spells.every(({ peer }) => peer === name),
+  const found = members.find(({ name, vitals }) =>
+    spells.every(
+      ({ peer, fromMs }) => peer === name && fromMs < (vitals?.oldestUnixMs ?? Infinity),
+    ),
   );
   return found?.name ?? null;
 }

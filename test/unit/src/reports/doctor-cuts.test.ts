@@ -250,3 +250,18 @@ describe("a cut that outlasts the ten minutes of an episode", () => {
     });
   }
 });
+
+it("does not blame the network for a member whose events begin after its peers could not reach it", () => {
+  const events = ["b", "c"].map((observer) => cut(observer, "a", 0, 4, "gone"));
+  const causesWith = (oldestUnixMs: number): string[] => {
+    const members = NAMES.map((name) => healthy(name));
+    members[0] = { ...members[0], vitals: { ...vitalsOf("a"), oldestUnixMs } };
+    return judge(evidence(events, { members }))
+      .findings.filter(({ severity }) => severity !== "ok")
+      .map(({ cause }) => cause.split("\n")[0]);
+  };
+  assert.deepEqual(causesWith(THEN - 1), ["a was cut off from b and c for 4 s."]);
+  assert.deepEqual(causesWith(THEN + 60_000), [
+    "b and c could not reach a for 4 s. It has no record of why.",
+  ]);
+});
