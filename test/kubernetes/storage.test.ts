@@ -36,6 +36,7 @@ const SPEC = {
     autoCompaction: { retention: "0" },
     prefixLimits: [{ prefix: "/limited/", size: "256Ki" }],
   },
+  unsafe: { compactBeyondRetention: true },
 };
 
 interface Claim extends KubeObject {
