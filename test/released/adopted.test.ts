@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import type { EventCauses } from "../../src/api/event-kinds.ts";
 import { readHistory } from "../../src/reports/history.ts";
 import {
   type Adopted,
@@ -17,7 +18,7 @@ import {
 } from "./adopted.ts";
 import { stateOf } from "./copies.ts";
 import { type Place, quorate, startAll } from "./programs.ts";
-import { jsonOf, releasesSince, unpack } from "../support/releases.ts";
+import { jsonOf, RELEASE_0_6, releasesSince, unpack } from "../support/releases.ts";
 
 for (const release of releasesSince("c00d1e95"))
   describe(`a directory that release ${release} has adopted from etcd`, () => {
@@ -77,3 +78,17 @@ for (const release of releasesSince("c00d1e95"))
       for (const kept of ["kept-etcd.1", "kept-etcd.2"]) assert.ok(existsSync(inMember(kept)));
     });
   });
+
+it("the kinds of events that 0.6.0 has added keep their names", () => {
+  const { events } = jsonOf(RELEASE_0_6, "adopted.json") as Adopted;
+  const added = {
+    memberChanged: "removedWhileDown",
+    compacted: "",
+    expiringCertificate: "",
+  } satisfies Partial<EventCauses>;
+  for (const [kind, cause] of Object.entries(added))
+    assert.ok(
+      events.some((event) => event["kind"] === kind && (event["cause"] ?? "") === cause),
+      kind,
+    );
+});

@@ -1,16 +1,30 @@
 /** Journals of the operator that releases wrote, one for each step of each operation. */
 import assert from "node:assert/strict";
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import type { QuorateCluster } from "../../operator/api/gen/types.ts";
-import { idOfMismatch, RELEASE_ANNOTATION } from "../../operator/cluster/model/doubts.ts";
-import type { Doubt } from "../../operator/cluster/model/findings.ts";
+import { reportedDifferences } from "../../operator/cluster/model/differences.ts";
+import {
+  annotatedDoubt,
+  idOfMismatch,
+  RELEASE_ANNOTATION,
+} from "../../operator/cluster/model/doubts.ts";
+import { type Doubt, WITNESSES_KEY } from "../../operator/cluster/model/findings.ts";
 import { isSearching, type Journal, revised } from "../../operator/cluster/model/journal.ts";
+import type { Claim, ConfigMap } from "../../operator/cluster/model/kube-types.ts";
+import type { ObservedState } from "../../operator/cluster/model/observed-state.ts";
 import { SEED_PREFIX } from "../../operator/cluster/model/set-aside.ts";
 import { parseJournal, journalText } from "../../operator/cluster/model/stored-journal.ts";
 import { unusedRevisionOf } from "../../operator/cluster/plan/restore/reached-revision.ts";
+import {
+  readRecordedWitnesses,
+  WITNESSES_VARIABLE,
+} from "../../src/backup/transfer/recorded-witnesses.ts";
 import { abandonReplacement } from "./operator-scenes.ts";
-import { jsonOf, RELEASES } from "../support/releases.ts";
+import { jsonOf, RELEASE_0_6, RELEASES } from "../support/releases.ts";
 
 /** Paths with another value now. Added fields do not count. */
 function changed(stored: unknown, now: unknown, path: string): string[] {
@@ -181,6 +195,77 @@ describe("what 0.5.0 has added to the journal", () => {
     assert.equal(skippedBySearch?.messages[0], "kv/last has no manifest");
     const states = new Set<Journal["authentication"]>([undefined, "Awaited", "Enforced"]);
     assert.deepEqual(new Set(journals.map(({ authentication }) => authentication)), states);
+  });
+});
+
+describe("what 0.6.0 has added to the journal", () => {
+  const stored = <T>(name: string): T[] => Object.values(jsonOf(RELEASE_0_6, name) as object);
+  const journals = stored("journals.json.gz").map((each) => parseJournal(JSON.stringify(each)));
+  const comparisons = journals.flatMap(({ comparison }) => comparison ?? []);
+  const resources = stored<QuorateCluster>("resources.json.gz");
+
+  it("has the members of a comparison, its request, and the archive's report that has caused it", () => {
+    assert.ok(comparisons.every(({ members }) => members?.length));
+    assert.ok(comparisons.some(({ wasRequested }) => wasRequested));
+    const { handledDifferences, comparisonRequestedAt = "" } =
+      journals.find((each) => each.handledDifferences) ?? assert.fail();
+    assert.ok(Date.parse(comparisonRequestedAt));
+    const status = resources.find((each) => each.status?.archive?.difference)?.status?.archive;
+    const observed = { backups: [], archive: { status } } as unknown as ObservedState;
+    assert.deepEqual(
+      reportedDifferences(observed).map(({ id }) => id),
+      handledDifferences,
+    );
+  });
+
+  it("has a mismatch without a majority, which the cluster's annotation still releases", () => {
+    const ids = resources.map(({ metadata }) => metadata.annotations?.[RELEASE_ANNOTATION]);
+    const released = comparisons
+      .flatMap(({ mismatch }) => mismatch ?? [])
+      .filter((each) => ids.includes(idOfMismatch(each)));
+    assert.ok(released.some(({ isConfirmed, outvoted }) => isConfirmed && outvoted.length === 0));
+  });
+
+  it("is repeated on an outvoted claim, and on a copy of that claim", () => {
+    const view = { observed: { tasks: [] } as unknown as ObservedState };
+    const claims = stored<Claim>("claims.json.gz");
+    const claim = claims.find((each) => annotatedDoubt(view, each, "always")) ?? assert.fail();
+    const { clusterId } =
+      journals.find(({ doubts }) => doubts?.[claim.metadata.uid ?? ""]?.isFenced) ?? assert.fail();
+    const copy = { ...claim, metadata: { ...claim.metadata, uid: "copy" } };
+    assert.equal(annotatedDoubt(view, claim, "onCopy"), null);
+    assert.partialDeepStrictEqual(annotatedDoubt(view, copy, "onCopy"), {
+      clusterId,
+      isFenced: true,
+    });
+  });
+
+  it("is repeated in the list of witnesses that a backup Job reads", (t) => {
+    const [{ data = {} }] = stored<ConfigMap>("config-maps.json.gz");
+    using folder = mkdtempDisposableSync(join(tmpdir(), "released-"));
+    const file = join(folder.path, WITNESSES_KEY);
+    writeFileSync(file, data[WITNESSES_KEY]);
+    t.mock.property(process, "env", { ...process.env, [WITNESSES_VARIABLE]: file });
+    assert.deepEqual(readRecordedWitnesses(), parseJournal(data["journal"]).comparison?.witnesses);
+  });
+
+  it("keeps the lower default of the quota, and the samples of the revision", () => {
+    assert.ok(journals.some(({ pinned }) => pinned.leavesRestoreRoom));
+    assert.ok(journals.some(({ lastGood }) => lastGood?.pinned.leavesRestoreRoom));
+    const [sample] = journals.flatMap(({ revisionSamples = [] }) => revisionSamples);
+    assert.ok(Number.isInteger(sample.revision) && Date.parse(sample.at));
+  });
+
+  it("says when a restore has replaced the cluster, and which revision it has set aside", () => {
+    const operations = journals.flatMap(({ operation }) => operation ?? []);
+    assert.ok(operations.some((each) => each.type === "Restore" && each.previousRevision));
+    const copies = journals.flatMap(({ setAside }) => setAside?.copies ?? []);
+    assert.ok(copies.some(({ time = "", revision }) => Date.parse(time) && revision));
+    const { replaced = [], restoredFrom = [] } =
+      journals.find(({ lineage }) => lineage?.replaced?.length)?.lineage ?? assert.fail();
+    assert.ok(
+      restoredFrom.some(({ clusterID, time }) => clusterID === replaced[0] && Date.parse(time)),
+    );
   });
 });
 

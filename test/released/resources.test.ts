@@ -8,13 +8,15 @@ import type {
   QuorateTask,
   QuorateUser,
 } from "../../operator/api/gen/types.ts";
+import { isGivenUp } from "../../operator/backup/last-copy.ts";
 import type { Claim } from "../../operator/cluster/model/kube-types.ts";
 import { DISMISSED_ANNOTATION } from "../../operator/cluster/model/lineage.ts";
 import { asCreated } from "../../operator/cluster/model/proven-volumes.ts";
 import { SKIP_ANNOTATION } from "../../operator/cluster/model/trust.ts";
+import { requestOf } from "../../operator/users/revocation.ts";
 import { REVOKE_ANNOTATION } from "../../operator/users/secret.ts";
 import { isDismissed } from "../../src/api/dismissal.ts";
-import { jsonOf, LATER_RELEASES, releasesSince } from "../support/releases.ts";
+import { jsonOf, LATER_RELEASES, RELEASE_0_6, releasesSince } from "../support/releases.ts";
 import { invalidFields, type Resource } from "./validation.ts";
 
 for (const release of LATER_RELEASES)
@@ -90,6 +92,35 @@ it("the resources that 0.5.0 has stored have the fields and annotations that it 
   assert.ok(schedules.some(({ status }) => status?.beyondRetention?.backups[0]?.name === "first"));
   const users = ofKind("QuorateUser") as QuorateUser[];
   assert.ok(users.some(({ metadata }) => metadata.annotations?.[REVOKE_ANNOTATION]));
+});
+
+it("the resources that 0.6.0 has stored have the fields and annotations that it has added", () => {
+  const stored = Object.values(
+    jsonOf(RELEASE_0_6, "resources.json.gz") as Record<string, Resource>,
+  );
+  const ofKind = (name: string): unknown[] => stored.filter(({ kind }) => kind === name);
+  const clusters = ofKind("QuorateCluster") as QuorateCluster[];
+  for (const field of ["compactBeyondRetention", "usersWithoutAuth"] as const)
+    assert.ok(
+      clusters.some(({ spec }) => spec.unsafe?.[field]),
+      field,
+    );
+  const statuses = clusters.flatMap(({ status }) => status ?? []);
+  assert.ok(statuses.some(({ comparison }) => comparison?.lastTime && comparison.membersDiffer));
+  assert.ok(statuses.some(({ members }) => members?.some(({ outvoted }) => outvoted)));
+  assert.ok(
+    statuses.some(({ setAside }) => setAside?.some(({ time, revision }) => time && revision)),
+  );
+  const backups = ofKind("QuorateBackup") as QuorateBackup[];
+  for (const reports of [
+    statuses.map(({ archive }) => archive),
+    backups.map(({ status }) => status),
+  ])
+    assert.ok(reports.some((each) => each?.difference?.time && each.difference.members[0]));
+  assert.ok(backups.some(isGivenUp));
+  const users = ofKind("QuorateUser") as QuorateUser[];
+  const user = users.find(({ status }) => status?.revocation?.time) ?? assert.fail();
+  assert.equal(user.status?.revocation?.request, requestOf(user) ?? assert.fail());
 });
 
 for (const release of releasesSince("64cfac89"))

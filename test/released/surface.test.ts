@@ -27,9 +27,7 @@ before(async () => {
 });
 
 it("flags, environment names and configuration keys exist, with their defaults", () => {
-  // The changelog has the step that each changed default requires.
-  const defaults = { ...released.flags, cors: "" };
-  const changed = Object.entries(defaults).filter(([name, text]) => now.flags[name] !== text);
+  const changed = Object.entries(released.flags).filter(([name, text]) => now.flags[name] !== text);
   assert.deepEqual(changed, []);
 });
 

@@ -7,6 +7,8 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
 
+export const RELEASE_0_6 = "87850525";
+
 export const RELEASES = [
   "ca9daa4",
   "9eda67a4",
@@ -16,6 +18,7 @@ export const RELEASES = [
   "64cfac89",
   "a7650d3d",
   "f4af8784",
+  RELEASE_0_6,
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
