@@ -10,6 +10,7 @@ import { readRelated, setFinalizer } from "../kube/finalizer.ts";
 import { QUORATE_BACKUP, QUORATE_CLUSTER } from "../kube/resources.ts";
 import type { BackupContext } from "./context.ts";
 import { describeEnded } from "./expire.ts";
+import { pathOf } from "./jobs/job.ts";
 import { FILE_FINALIZER, GIVE_UP_ANNOTATION } from "./names.ts";
 import type { DataFate } from "./observed-backup.ts";
 import { planRetention } from "./retention.ts";
@@ -66,8 +67,8 @@ function isBeingRemoved({
 
 /** A backup elsewhere is no substitute, because `restoreNewest` searches one folder, and a claim goes with its namespace. */
 function placeOf({ spec: { clusterRef, destination } }: QuorateBackup): unknown {
-  const { storeRef, pvc, path = "" } = destination;
-  const folder = path.split("/").filter((part) => part !== "");
+  const { storeRef, pvc } = destination;
+  const folder = (pathOf({ destination }) ?? "").split("/").filter((part) => part !== "");
   return [clusterRef.name, storeRef?.name ?? null, pvc?.claimName ?? null, folder];
 }
 

@@ -33,12 +33,14 @@ async function giveUp({ person }: BackupSandbox, name: string): Promise<void> {
 }
 
 describe("the files of backups with deletionPolicy Delete", () => {
-  /** Takes the backups b0, b1, and so on. Each argument has changes to the result, and may have another path. */
+  const inBucket = (path: string): object => ({ storeRef: { name: "s3" }, path });
+
+  /** Takes the backups b0, b1, and so on. Each argument has changes to the result, and may have another destination. */
   async function taken(...backups: readonly object[]): Promise<BackupSandbox> {
     const sandbox = new BackupSandbox();
     await sandbox.furnish();
-    for (const [index, { path = "kv/", ...result }] of backups.entries()) {
-      const destination = { storeRef: { name: "s3" }, path };
+    await sandbox.make(PERSISTENT_VOLUME_CLAIM, "backups", {});
+    for (const [index, { destination = inBucket("kv/"), ...result }] of backups.entries()) {
       await sandbox.makeBackup(`b${index}`, { deletionPolicy: "Delete", destination });
       await sandbox.settle(at(`b${index}`));
       await sandbox.succeed(`b${index}-backup`, { ...RESULT, revision: 42 + index, ...result });
@@ -78,12 +80,20 @@ describe("the files of backups with deletionPolicy Delete", () => {
 
   for (const [what, newer] of Object.entries({
     "is not verified": { verified: false },
-    "is in another folder": { path: "other/" },
+    "is in another folder": { destination: inBucket("other/") },
     "has a lower revision": { revision: 7 },
   }))
     it(`stay if the newer backup ${what}`, async () => {
       assert.deepEqual(await keptOf(await taken({}, newer), ["b0"]), ["b0"]);
     });
+
+  it("stay on a claim unless the newer backup is in the same folder of it", async () => {
+    const onClaim = (subPath: string): object => ({
+      destination: { pvc: { claimName: "backups", subPath } },
+    });
+    assert.deepEqual(await keptOf(await taken(onClaim("a"), onClaim("b")), ["b0"]), ["b0"]);
+    assert.deepEqual(await keptOf(await taken(onClaim("a"), onClaim("a/")), ["b0"]), []);
+  });
 
   it("stay for the newest one that is not given up", async () => {
     const sandbox = await taken({}, {}, {});
