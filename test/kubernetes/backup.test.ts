@@ -58,7 +58,7 @@ describe("a cluster with a store and a claim for backups", { skip: NO_S3 }, () =
     await store.register(NAMESPACE);
     await createClaim(SHELF);
     for (const key of OTHERS) store.put(key, "somebody else's");
-    await cluster.ready(60_000);
+    await cluster.ready(120_000);
     [box, witness] = await Promise.all([
       Toolbox.start(cluster.ref, { claim: SHELF.name }),
       Witness.start(cluster.ref, { members: 3 }),

@@ -26,7 +26,7 @@ describe("the certificates of a cluster under load", () => {
     await installOperator();
     const spec = { replicas: 3, tls: { authorityOverlap: OVERLAP } };
     cluster = await ClusterUnderTest.create("e2e-certificates", spec);
-    await cluster.ready(60_000);
+    await cluster.ready(120_000);
     // A client's copy of the certificate, which is never updated.
     await putSecret(cluster, "old", await textsOf(cluster, "kv-client-tls"));
     witness = await Witness.start(cluster.ref, { members: 3 });

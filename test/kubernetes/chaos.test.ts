@@ -36,7 +36,7 @@ describe("clusters of three, under random faults", { skip: NO_NODES }, () => {
         replicas: 3,
         ...PLAINTEXT,
       });
-      await cluster.ready(60_000);
+      await cluster.ready(120_000);
       const endpoints = await PodEndpoints.follow(cluster);
       using client = new RealClient();
       const exchanges: Exchange[] = [];

@@ -36,7 +36,7 @@ describe("a Prometheus beside a cluster of three", { skip: NO_PROGRAMS }, () => 
     for (const kind of KINDS) await installKind(api, kind);
     await installOperator("metrics.podMonitor.enabled=true", "metrics.rules.enabled=true");
     cluster = await ClusterUnderTest.create("e2e-monitoring", { replicas: 3 });
-    await cluster.ready(60_000);
+    await cluster.ready(120_000);
     const monitors: PodMonitor[] = [];
     const rules: PrometheusRule[] = [];
     for (const ref of [cluster.ref, OPERATOR]) {

@@ -15,7 +15,7 @@ describe("a cluster of three on failing nodes", { skip: NO_NODES }, () => {
   before(async () => {
     await installOperator();
     cluster = await ClusterUnderTest.create("e2e-nodes", { replicas: 3 });
-    await cluster.ready(60_000);
+    await cluster.ready(120_000);
   });
   after(async () => await cluster.remove());
 

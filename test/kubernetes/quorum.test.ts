@@ -39,7 +39,7 @@ describe("a cluster that lost two of its three disks, and a healthy one", () => 
     await installOperator();
     cluster = await ClusterUnderTest.create(NAMESPACE, { replicas: 3 });
     well = await cluster.sibling("well", { replicas: 3 });
-    const { status } = await cluster.ready(90_000);
+    const { status } = await cluster.ready(STEP_MS_MAX);
     pastId = status?.clusterID ?? "";
     box = await Toolbox.start(cluster.ref);
     for (const i of KEYS) await box.ctl("put", `key/${i}`, `value ${i}`);

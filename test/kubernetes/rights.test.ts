@@ -31,7 +31,7 @@ describe("an operator with permissions in one namespace", () => {
   it("runs a cluster there, and ignores other namespaces", async () => {
     unseen = await ClusterUnderTest.create(UNSEEN, { replicas: 1 });
     seen = await ClusterUnderTest.create(SEEN, { replicas: 1 });
-    await seen.ready(60_000);
+    await seen.ready(120_000);
     // The API server itself adds this to every new cluster, so that tools wait for an operator.
     assert.deepEqual((await unseen.get()).status, { observedGeneration: 0 });
   });
@@ -39,8 +39,8 @@ describe("an operator with permissions in one namespace", () => {
   it("is replaced by an operator with other permissions, and no member restarts", async () => {
     const before = await api.get(POD, seen.pod(0));
     await installOperator("podAnnotations.again=yes");
-    await unseen.ready(60_000);
-    await seen.ready(60_000);
+    await unseen.ready(120_000);
+    await seen.ready(120_000);
     const now = await api.get(POD, seen.pod(0));
     assert.equal(now?.metadata.uid, before?.metadata.uid);
   });

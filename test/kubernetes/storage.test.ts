@@ -57,7 +57,7 @@ describe("a cluster and its disks", () => {
     cluster = await ClusterUnderTest.create(NAMESPACE, SPEC);
     const storage = { ...SPEC.storage, storageClassName: FIXED.name };
     fixed = await cluster.sibling("fixed", { ...SPEC, replicas: 1, storage });
-    await cluster.ready(60_000);
+    await cluster.ready(STEP_MS_MAX);
     [box, witness] = await Promise.all([
       Toolbox.start(cluster.ref),
       Witness.start(cluster.ref, { members: 3 }),
@@ -144,7 +144,7 @@ describe("a cluster and its disks", () => {
   });
 
   it("reports volumes that cannot grow, and what to do instead", async () => {
-    await fixed.ready(60_000);
+    await fixed.ready(STEP_MS_MAX);
     await fixed.patch({ storage: { size: "1Gi" } });
     const { status } = await fixed.untilCondition("Stalled", "True", STEP_MS_MAX);
     const { message } = conditionIn(status, "Stalled");

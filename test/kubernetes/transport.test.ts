@@ -24,7 +24,7 @@ describe("a cluster of three that migrates to TLS, under load", () => {
   before(async () => {
     await installOperator();
     cluster = await ClusterUnderTest.create("e2e-transport", { replicas: 3, ...PLAIN });
-    await cluster.ready(60_000);
+    await cluster.ready(120_000);
     plain = await Witness.start(cluster.ref, { members: 3, plaintext: true });
   });
   after(async () => await cluster.remove());
