@@ -26,7 +26,7 @@ export const KEY = "config";
 export const AUTHORS = ["ann", "root", "ann"] as const;
 const ANN = { user: "ann", address: "192.0.2.1" };
 
-/** Their causes take TLS, more members, damage, or a loss of history, so the recording appends them with the release's own writer. */
+/** Their causes take TLS, more members, damage, or lost history, so the recording appends them with the release's own writer. */
 const RARE_EVENTS: readonly NewEvent[] = [
   { kind: "slowCalls", cause: "apply", count: 3, allCalls: 40, method: "KV/Put", user: "ann" },
   { kind: "rejectedConnections", cause: "clientTls", address: "192.0.2.1", reason: "expired" },
