@@ -1,23 +1,16 @@
 /** Data directories and snapshots of releases still open. */
 import assert from "node:assert/strict";
-import {
-  globSync,
-  mkdtempDisposableSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { mkdtempDisposableSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { hasPlaceholder } from "../../node/replica/storage/placeholder.ts";
-import { type Command, decodeCommand } from "../../src/api/gen/command.ts";
+import { decodeCommand } from "../../src/api/gen/command.ts";
 import { Client, ClientError } from "../../src/client/client.ts";
 import type { Index } from "../../src/raft/types.ts";
-import { parseHeader, readEntries } from "../../src/wal/decode.ts";
-import { generationOf, roundUpToBlock } from "../../src/wal/format.ts";
+import { readEntries } from "../../src/wal/decode.ts";
+import { walBatches } from "../support/damage.ts";
 import { awaitFormat, valueFiles } from "../support/store-format.ts";
 import { type History, KEYS, LARGE, LEASE, READER, ROOT_USER, startMembers } from "./members.ts";
 import { offlineHash, quorate } from "./programs.ts";
@@ -75,25 +68,12 @@ it("a directory of 0.6.0 has the placeholder for etcd's database, and its log sa
   using folder = mkdtempDisposableSync(join(tmpdir(), "released-"));
   unpack(RELEASE_0_6, "members.tar.gz", folder.path);
   assert.ok(hasPlaceholder(join(folder.path, "a/member/snap")));
-  const commands = globSync(join(folder.path, "a/member/wal/*.wal")).flatMap(commandsIn);
+  const commands = walBatches(join(folder.path, "a/member/wal"))
+    .flatMap(({ bytes, head }) => readEntries(bytes, head, head.first, Infinity as Index))
+    .map(({ data }) => decodeCommand(data));
   const { caller } = commands.find(({ kind }) => kind?.kind === "compaction") ?? assert.fail();
   assert.deepEqual(caller, { user: "", address: "127.0.0.1" });
 });
-
-function commandsIn(segment: string): Command[] {
-  const generation = generationOf(basename(segment)) ?? assert.fail();
-  const bytes = readFileSync(segment);
-  const commands: Command[] = [];
-  for (let offset = 0; offset < bytes.length;) {
-    const rest = bytes.subarray(offset);
-    const header = parseHeader(rest, { salt: null, generation, offset, room: rest.length });
-    if (header === null) break;
-    for (const { data } of readEntries(rest, header, header.first, Infinity as Index))
-      commands.push(decodeCommand(data));
-    offset += roundUpToBlock(header.size);
-  }
-  return commands;
-}
 
 /** `fill` deletes the keys with a number that begins with 1, then writes `config/1` and every seventh key again. */
 function expectedKeys(): number {

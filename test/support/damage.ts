@@ -77,32 +77,37 @@ function anyByte(kind: Kind, paths: readonly string[], random: Prng): Place | nu
   return { kind, path, offset: random.between(0, size) };
 }
 
-/** A random byte in a batch of the WAL. Bytes between batches, or from an earlier use of the file, contain no data. */
-function logByte(directory: string, random: Prng): Place | null {
-  const batches: { readonly path: string; readonly offset: number; readonly size: number }[] = [];
+/** The intact batches in the WAL's directory. Bytes between batches, or from an earlier use of a file, contain no data. */
+export function* walBatches(directory: string) {
   for (const name of readdirSync(directory)) {
     const generation = generationOf(name);
     if (generation === null) continue;
     const path = join(directory, name);
-    const bytes = readFileSync(path);
-    for (let offset = 0; offset + BLOCK <= bytes.length;) {
-      const room = bytes.length - offset;
-      const head = parseHeader(bytes.subarray(offset, offset + HEADER_SIZE), {
+    const file = readFileSync(path);
+    for (let offset = 0; offset + BLOCK <= file.length;) {
+      const room = file.length - offset;
+      const head = parseHeader(file.subarray(offset, offset + HEADER_SIZE), {
         salt: null,
         generation,
         offset,
         room,
       });
-      if (head === null || !hasValidChecksum(bytes.subarray(offset, offset + head.size), head))
-        break;
-      batches.push({ path, offset, size: head.size });
+      if (head === null) break;
+      const bytes = file.subarray(offset, offset + head.size);
+      if (!hasValidChecksum(bytes, head)) break;
+      yield { path, offset, head, bytes };
       offset += roundUpToBlock(head.size);
     }
   }
+}
+
+/** A random byte in a batch of the WAL. */
+function logByte(directory: string, random: Prng): Place | null {
+  const batches = [...walBatches(directory)];
   const batch = batches[random.between(0, batches.length)];
   if (batch === undefined) return null;
-  const { path, offset, size } = batch;
-  return { kind: "log", path, offset: offset + random.between(0, size) };
+  const { path, offset, head } = batch;
+  return { kind: "log", path, offset: offset + random.between(0, head.size) };
 }
 
 /** Inverts all bits of a byte, which must exist. */
