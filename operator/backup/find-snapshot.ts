@@ -19,7 +19,7 @@ import type { ArchivedState, BackupStorage, FoundSnapshot } from "../cluster/mod
 import type { Claim } from "../cluster/model/kube-types.ts";
 import { archivePath } from "./jobs/archive.ts";
 import { pathOf } from "./jobs/job.ts";
-import { backupFolder, snapshotKey } from "../../src/backup/layout.ts";
+import { backupFolder, partsOf, snapshotKey } from "../../src/backup/layout.ts";
 import type { WaitReason } from "../api/conditions.ts";
 import { bucketOf, storageOfClaim } from "./observed-backup.ts";
 import { storedUid } from "./record.ts";
@@ -47,12 +47,12 @@ export async function findSnapshot(
   if (source.store !== undefined) {
     const { storeRef, key, sha256 = null } = source.store;
     const found = await findStore(kube, { namespace, name: storeRef.name });
-    return snapshotFileIn(found, withoutExtraSlashes(key), sha256, AUTH_UNKNOWN);
+    return snapshotFileIn(found, partsOf(key).join("/"), sha256, AUTH_UNKNOWN);
   }
   if (source.pvc !== undefined) {
     const { claimName, path, sha256 = null } = source.pvc;
     const found = await findClaim(kube, { namespace, name: claimName });
-    return snapshotFileIn(found, withoutExtraSlashes(path), sha256, AUTH_UNKNOWN);
+    return snapshotFileIn(found, partsOf(path).join("/"), sha256, AUTH_UNKNOWN);
   }
   if (source.volumeSnapshot !== undefined)
     return await findVolumeSnapshot(kube, { namespace, name: source.volumeSnapshot.name });
@@ -62,14 +62,6 @@ export async function findSnapshot(
       ? "the restore does not specify a source"
       : "data that was set aside can only be restored on the volume that has it";
   return { kind: "refused", reason: "NoSource", message };
-}
-
-/** Removes leading, trailing and repeated slashes. */
-function withoutExtraSlashes(key: string): string {
-  return key
-    .split("/")
-    .filter((part) => part !== "")
-    .join("/");
 }
 
 async function findInBackup(

@@ -14,6 +14,7 @@ import { pathOf } from "./jobs/job.ts";
 import { FILE_FINALIZER, GIVE_UP_ANNOTATION } from "./names.ts";
 import type { DataFate } from "./observed-backup.ts";
 import { planRetention } from "./retention.ts";
+import { partsOf } from "../../src/backup/layout.ts";
 
 /** How long a backup whose data stays waits for the deletion of older ones, which need it as proof that theirs may go. */
 const PROOF_MS_MAX = 60_000;
@@ -68,7 +69,7 @@ function isBeingRemoved({
 /** A backup elsewhere is no substitute, because `restoreNewest` searches one folder, and a claim goes with its namespace. */
 function placeOf({ spec: { clusterRef, destination } }: QuorateBackup): unknown {
   const { storeRef, pvc } = destination;
-  const folder = (pathOf({ destination }) ?? "").split("/").filter((part) => part !== "");
+  const folder = partsOf(pathOf({ destination }));
   return [clusterRef.name, storeRef?.name ?? null, pvc?.claimName ?? null, folder];
 }
 

@@ -35,6 +35,7 @@ import { archivePath } from "./jobs/archive.ts";
 import { bucketOf } from "./observed-backup.ts";
 import { MissingSecret, type Probe, readProbeTarget } from "./probe.ts";
 import { StoreError, type StoreErrorKind } from "../../src/backup/store.ts";
+import { partsOf } from "../../src/backup/layout.ts";
 import { writeStatus } from "../kube/write-status.ts";
 
 const PROBE_TIMEOUT_MS = 10_000;
@@ -142,8 +143,8 @@ async function foldersIn(kube: KubeApi, { metadata }: QuorateBackupStore): Promi
     })),
     ...backups.items.map(({ spec }) => spec.destination),
   ];
-  const folders = places.flatMap(({ storeRef, path = "" }) => {
-    const parts = path.split("/").filter((part) => part !== "");
+  const folders = places.flatMap(({ storeRef, path }) => {
+    const parts = partsOf(path);
     return storeRef?.name === name && parts.length > 0 ? `${parts.join("/")}/` : [];
   });
   return [...new Set(folders)].slice(0, FOLDERS_MAX);

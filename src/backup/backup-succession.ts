@@ -4,6 +4,7 @@ import { type BrokenBackup, listBackups } from "./list-backups.ts";
 import type { ObjectStore } from "./store.ts";
 import type { LeftBehind, Lineage, Period } from "./succession.ts";
 import { readNotes, reportLeftBehind, updateNotes } from "./succession-notes.ts";
+import { partsOf } from "./layout.ts";
 
 /** The backups of all clusters that have had one name. Clusters with other names or namespaces may share the folder. */
 export interface BackupFolder {
@@ -34,10 +35,7 @@ export async function readBackupFolder(
   { path, namespace, cluster }: BackupFolder,
   signal: AbortSignal,
 ): Promise<FolderContents> {
-  const folder = (path ?? "")
-    .split("/")
-    .filter((part) => part !== "")
-    .join("/");
+  const folder = partsOf(path).join("/");
   const { backups, broken } = await listBackups(store, path, signal);
   const named = backups.filter(({ manifest }) => manifest.cluster === cluster);
   const own = named.filter(

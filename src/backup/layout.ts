@@ -5,8 +5,12 @@
  * store. The backup's uid ensures that no other backup ever uses the same folder.
  */
 export function backupFolder(path: string | null, name: string, uid: string): string {
-  const parts = (path ?? "").split("/").filter((part) => part !== "");
-  return [...parts, `${name}-${uid}`].join("/");
+  return [...partsOf(path), `${name}-${uid}`].join("/");
+}
+
+/** Returns the names in a path that a user has typed. Leading, trailing, and repeated slashes mean nothing. */
+export function partsOf(path: string | null | undefined): string[] {
+  return (path ?? "").split("/").filter((part) => part !== "");
 }
 
 export type Compression = "Gzip" | "None";

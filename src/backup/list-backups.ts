@@ -1,7 +1,7 @@
 /** Finds the backups in an object store from its files alone, so that neither a cluster nor a QuorateBackup has to exist. */
 import { basename, dirname } from "node:path/posix";
 import { archiveOfKey } from "./archiver/layout.ts";
-import { type Manifest, manifestKey, snapshotKey } from "./layout.ts";
+import { type Manifest, manifestKey, partsOf, snapshotKey } from "./layout.ts";
 import { lookUp, type ObjectInfo, type ObjectStore, StoreError } from "./store.ts";
 import { readManifest } from "./transfer/backup.ts";
 import { TransferError } from "./transfer/result.ts";
@@ -55,8 +55,9 @@ export async function listFolder(
   path: string | null,
   signal: AbortSignal,
 ): Promise<readonly ObjectInfo[]> {
-  const parts = (path ?? "").split("/").filter((part) => part !== "");
-  const prefix = parts.map((part) => `${part}/`).join("");
+  const prefix = partsOf(path)
+    .map((part) => `${part}/`)
+    .join("");
   const objects: ObjectInfo[] = [];
   for await (const object of store.list(prefix, signal)) objects.push(object);
   return objects;

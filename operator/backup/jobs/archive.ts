@@ -5,6 +5,7 @@
 import type { V1DeploymentSpec, V1NetworkPolicySpec } from "@kubernetes/client-node";
 import type { DefaultedArchiveSpec, JobTemplateSpec, QuorateCluster } from "../../api/gen/types.ts";
 import { durationMs } from "../../../src/process/duration.ts";
+import { partsOf } from "../../../src/backup/layout.ts";
 import { quantityOf } from "../../api/quantity.ts";
 import type { AppliedObject } from "../../cluster/model/action.ts";
 import type { ArchivedState, BackupStorage } from "../../cluster/model/backup-port.ts";
@@ -103,8 +104,7 @@ function attachKeys(secretName: string | null): Attached {
  * same name.
  */
 export function archivePath(path: string | undefined, namespace: string): string {
-  const parts = (path ?? namespace).split("/").filter((part) => part !== "");
-  return parts.join("/");
+  return partsOf(path ?? namespace).join("/");
 }
 
 function commonArguments({ cluster, spec, source }: ArchiveInput): string[] {

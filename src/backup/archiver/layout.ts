@@ -25,7 +25,7 @@ import {
   segmentName,
   TAIL_NAME,
 } from "../../archive/segment-names.ts";
-import { backupFolder } from "../layout.ts";
+import { backupFolder, partsOf } from "../layout.ts";
 
 /** A file of a snapshot (a base) in the archive. */
 export interface BaseName {
@@ -51,7 +51,7 @@ const HISTORY_PATTERN = /^([0-9a-f]+)(?:-(\d+))?$/;
 
 /** Returns the folder of a cluster's archive. */
 export function archiveFolder(path: string | null, cluster: string): string {
-  return [...(path ?? "").split("/").filter((part) => part !== ""), cluster].join("/");
+  return [...partsOf(path), cluster].join("/");
 }
 
 export function originKey(history: string): string {

@@ -3,6 +3,7 @@ import type { ArchivedMoment, QuorateCluster, RestoreSource } from "../../../api
 import { isSameJson } from "../../../base/json.ts";
 import type { DataSource } from "../../model/journal.ts";
 import { hasWrites } from "../../model/stored-states.ts";
+import { partsOf } from "../../../../src/backup/layout.ts";
 
 /**
  * Fills in the defaults of a source that is an archive, and returns any other source unchanged.
@@ -25,7 +26,7 @@ export function withArchiveDefaults(
   const placeOf = ({ storeRef, pvc, path }: ArchivedMoment): unknown => [
     storeRef?.name ?? null,
     pvc?.claimName ?? null,
-    (path ?? metadata.namespace ?? "").split("/").filter((part) => part !== ""),
+    partsOf(path ?? metadata.namespace),
   ];
   const isOwnArchive =
     spec.archive !== undefined &&
