@@ -40,6 +40,7 @@ const DEPLOY = [
   "--builder=buildah",
   `--namespace=${NAMESPACE}`,
 ];
+const UNDEPLOY = ["undeploy", "--", `--namespace=${NAMESPACE}`];
 
 const kubectl = (...words: string[]): Promise<string> =>
   succeed([tool("kubectl"), `--namespace=${NAMESPACE}`, ...words]);
@@ -193,15 +194,21 @@ describe("npm run deploy", { skip: NO_REGISTRY }, () => {
     assert.match(foreign.output, /permission denied/);
   });
 
+  it("offers no command that would be denied when it continues with data that has authentication on", async () => {
+    await npmRun(...UNDEPLOY);
+    const again = await npmRun(...DEPLOY);
+    assert.match(again, /has authentication on, so set `spec.auth` again/);
+    assert.deepEqual(offered(again), []);
+  });
+
   it("is undone, except for the data, and for the operator while it has work", async () => {
-    const undeploy = ["undeploy", "--", `--namespace=${NAMESPACE}`];
     const names = async (kinds: string): Promise<string[]> =>
       (await kubectl("get", kinds, "--all-namespaces", "--output=name")).match(
         /[^/\n]*(kv|quorate).*/g,
       ) ?? [];
-    assert.match(await npmRun(...undeploy), /The operator stays.* QuorateUser e2e-install\/web/);
+    assert.match(await npmRun(...UNDEPLOY), /The operator stays.* QuorateUser e2e-install\/web/);
     await kubectl("delete", "quorateuser", "web");
-    const [erase = ""] = offered(await npmRun(...undeploy));
+    const [erase = ""] = offered(await npmRun(...UNDEPLOY));
     assert.deepEqual(
       await names("deployments,customresourcedefinitions,clusterroles,clusterrolebindings"),
       [],

@@ -25,7 +25,7 @@ import {
   shellDeployment,
 } from "./objects.ts";
 import { checkVersion, chooseStorage, platformFlags } from "./prerequisites.ts";
-import { type Command, Failure, say, runVisibly, toShellText } from "../programs.ts";
+import { type Command, Failure, capture, say, runVisibly, toShellText } from "../programs.ts";
 import { type Deployment, Progress, isReady, isRolledOut } from "./progress.ts";
 import { buildTag } from "../build/tag.ts";
 import { describeOperatorUpgrades, offerMemberUpgrades } from "./upgrade.ts";
@@ -159,7 +159,7 @@ function createMissing(kubectl: Kubectl, objects: readonly KubeObject[]): void {
   if (kubectl.find(objects).length === 0) kubectl.send(["create"], objects);
 }
 
-/** Prints how to use the cluster. It runs the example put and get only on a new cluster, since an existing one may be in use. */
+/** Prints how to use the cluster. It runs the example put only on a new cluster, since an existing one may be in use. */
 function printUsage(kubectl: Kubectl, isNew: boolean, hasAuth: boolean): void {
   const targetFlags = [`--context=${kubectl.name}`, `--namespace=${kubectl.namespace}`];
   // With authentication, the shell pod's certificate belongs to no user. The plugin is used instead, since it logs in as root.
@@ -171,10 +171,21 @@ function printUsage(kubectl: Kubectl, isNew: boolean, hasAuth: boolean): void {
   const advice = `See \`${toShellText(kubectl.command(["describe", `quoratecluster/${SAMPLE}`]))}\`.`;
   // `runVisibly` prints the command and runs it. If the command fails, the error includes `advice`.
   if (isNew) for (const command of [put, get]) runVisibly(command, advice);
-  say(
-    `\nThe cluster ${SAMPLE} is ready. Try it:\n\n  ${toShellText(put)}\n  ${toShellText(get)}\n`,
-  );
+  const next =
+    !isNew && !hasAuth && isDenied(get)
+      ? 'Its data has authentication on, so set `spec.auth` again. See "Users and roles" in docs/kubernetes.md.'
+      : `Try it:\n\n  ${toShellText(put)}\n  ${toShellText(get)}`;
+  say(`\nThe cluster ${SAMPLE} is ready. ${next}\n`);
   say(
     `To remove it and keep its data: ${toShellText(["npm", "run", "undeploy", "--", ...targetFlags])}`,
   );
+}
+
+function isDenied(command: Command): boolean {
+  try {
+    capture(command);
+    return false;
+  } catch (error) {
+    return (error as Failure).message.includes("permission denied");
+  }
 }
