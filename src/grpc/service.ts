@@ -83,6 +83,8 @@ export interface ServerCall {
    * or absent, the messages are not counted.
    */
   messages?: MessageCounts | null;
+  /** Changes whenever the client reads. Absent if the client is not connected to this process. */
+  readonly readProgress?: number;
   /** Has the producer make one response as soon as there is room for it. A call that has ended never waits. */
   pull(producer: Producer): void;
   /** Ends the call with a status, after the queued messages. `text` is sent as grpc-message. */
@@ -167,6 +169,8 @@ export interface StreamCall extends ServerCall {
 
 /** How a kind of call puts long messages on its transport. Only its writer uses this. */
 export interface Framing extends Pick<StreamCall, "remoteAddress" | "ended" | "send" | "end"> {
+  /** How often a proxy has reported that its client reads, which the transport may not show for a long time. */
+  readonly reportedReads?: number;
   /** Answers a unary call, and takes each part when the client can receive it. */
   replyInParts(reply: LongReply): void;
   /** Sends a message of a stream, and reads its parts in order. Absent, or returns null, if it can only send whole messages. */

@@ -38,14 +38,14 @@ export class Relay {
   readonly #account: MemoryAccount;
   readonly #client: Client;
   readonly #checker = new StreamChecker();
-  readonly #listener: RelayListener;
+  readonly #listener: RelayListener | null;
   readonly #stream: ClientDuplexStream<Buffer, ForwardResponse>;
   #isClosed = false;
   #isPaused = false;
   /** Delivers the response that arrived during a pause. grpc-js reads no further response until then. */
   #deliverHeld: (() => void) | null = null;
 
-  constructor(account: MemoryAccount, client: Client, listener: RelayListener) {
+  constructor(account: MemoryAccount, client: Client, listener: RelayListener | null) {
     this.#account = account;
     this.#client = client;
     this.#listener = listener;
@@ -56,13 +56,17 @@ export class Relay {
       { interceptors: [this.#holdWhilePaused] },
     );
     this.#stream.on("data", (response: ForwardResponse) => {
-      if (!this.#isClosed) listener.onResponse(response);
+      if (!this.#isClosed) listener?.onResponse(response);
     });
     this.#stream.on("end", () => this.#onEnd());
     this.#stream.on("error", ({ code }: ServiceError) => {
-      if (code === grpcJs().status.UNAVAILABLE) listener.onDisconnected();
+      if (code === grpcJs().status.UNAVAILABLE) listener?.onDisconnected();
       this.#onEnd();
     });
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused;
   }
 
   /** Sends a request to the peer. The caller may reuse the bytes of `fields.messages` once this returns. */
@@ -131,14 +135,14 @@ export class Relay {
     try {
       return decodeForwardResponse(this.#checker.check(bytes));
     } catch (error) {
-      if (error instanceof ChecksumError) this.#listener.onDamaged();
+      if (error instanceof ChecksumError) this.#listener?.onDamaged();
       this.#onEnd();
       throw error;
     }
   }
 
   #onEnd(): void {
-    if (this.#release()) this.#listener.onLost();
+    if (this.#release()) this.#listener?.onLost();
   }
 
   /** Marks the relay as closed. Returns false if it was closed already. */
@@ -147,7 +151,7 @@ export class Relay {
     this.#isClosed = true;
     this.#addUnsentBytes(-this.unsentBytes);
     this.resume();
-    this.#listener.onClosed();
+    this.#listener?.onClosed();
     return true;
   }
 

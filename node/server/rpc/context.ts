@@ -78,7 +78,10 @@ export interface PeerContext {
   readonly catchUps: CatchUps;
   readonly diskIdentity: DiskIdentity;
   readonly fence: Fence;
-  readonly forwarder: { hostedCount: number };
+  readonly forwarder: {
+    hostedCount: number;
+    readonly hostedById: Map<string, { reportedReads: number }>;
+  };
   readonly health: HealthMonitor;
   readonly integrity: Integrity;
   readonly observers: CallObservers;

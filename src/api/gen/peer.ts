@@ -2703,14 +2703,19 @@ export interface ForwardRequest {
   halfClosed: boolean;
   /** The receiver stops serving the stream, and responds with its position. */
   recall: boolean;
+  /** Instead of a head: the IDs of calls whose clients have read something. A call's own window tells that only in large steps. */
+  readCalls: readonly string[];
 }
 
 export function forwardRequest(init: Partial<ForwardRequest> | null = null): ForwardRequest {
-  const m: ForwardRequest = { head: null, messages: [], halfClosed: false, recall: false };
+  const m: ForwardRequest = { head: null, messages: [], halfClosed: false, recall: false, readCalls: [] };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendForwardRequest(w: Writer, m: ForwardRequest): void {
+  for (let at = m.readCalls.length - 1; at >= 0; at--) {
+    w.string(42, m.readCalls[at] as string);
+  }
   if (m.recall) {
     w.bool(32, m.recall);
   }
@@ -2733,10 +2738,11 @@ export function encodeForwardRequest(m: ForwardRequest): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_ForwardRequest: ReadonlySet<number> = new Set([1, 2, 3, 4]);
+const KNOWN_ForwardRequest: ReadonlySet<number> = new Set([1, 2, 3, 4, 5]);
 
 export function mergeForwardRequest(r: Reader, m: ForwardRequest): ForwardRequest {
   let messagesList: Uint8Array[] | null = null;
+  let readCallsList: string[] | null = null;
   while (r.at < r.end) {
     const tag = r.tag();
     switch (tag) {
@@ -2756,6 +2762,10 @@ export function mergeForwardRequest(r: Reader, m: ForwardRequest): ForwardReques
       }
       case 32: {
         m.recall = r.bool();
+        break;
+      }
+      case 42: {
+        m.readCalls = readCallsList = appended(readCallsList, m.readCalls, r.string());
         break;
       }
       default:
@@ -2788,14 +2798,19 @@ export interface ForwardHead {
   replyBytesMax: number;
   /** Always true. 0.5.0 would apply no flow control without it. */
   hasLanes: boolean;
+  /** See `ForwardRequest.read_calls`. Empty for a call whose responses are short. */
+  id: string;
 }
 
 export function forwardHead(init: Partial<ForwardHead> | null = null): ForwardHead {
-  const m: ForwardHead = { handshake: null, path: "", address: "", userAgent: "", requiresLeader: false, certificateName: "", login: null, position: null, appliedIndex: 0, tokenFacts: null, replyBytesMax: 0, hasLanes: false };
+  const m: ForwardHead = { handshake: null, path: "", address: "", userAgent: "", requiresLeader: false, certificateName: "", login: null, position: null, appliedIndex: 0, tokenFacts: null, replyBytesMax: 0, hasLanes: false, id: "" };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendForwardHead(w: Writer, m: ForwardHead): void {
+  if (m.id !== "") {
+    w.string(114, m.id);
+  }
   if (m.hasLanes) {
     w.bool(104, m.hasLanes);
   }
@@ -2848,7 +2863,7 @@ export function encodeForwardHead(m: ForwardHead): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_ForwardHead: ReadonlySet<number> = new Set([1, 2, 3, 5, 6, 7, 8, 9, 10, 11, 12, 13]);
+const KNOWN_ForwardHead: ReadonlySet<number> = new Set([1, 2, 3, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14]);
 
 export function mergeForwardHead(r: Reader, m: ForwardHead): ForwardHead {
   while (r.at < r.end) {
@@ -2908,6 +2923,10 @@ export function mergeForwardHead(r: Reader, m: ForwardHead): ForwardHead {
       }
       case 104: {
         m.hasLanes = r.bool();
+        break;
+      }
+      case 114: {
+        m.id = r.string();
         break;
       }
       default:

@@ -1250,6 +1250,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"messages","property":"messages","number":2,"type":"bytes","typeName":null,"repeated":true,"id":false,"oneof":null},
     {"name":"half_closed","property":"halfClosed","number":3,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"recall","property":"recall","number":4,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"read_calls","property":"readCalls","number":5,"type":"string","typeName":null,"repeated":true,"id":false,"oneof":null},
   ]),
   ForwardHead: defineMessage("quorate.ForwardHead", forwardHead, encodeForwardHead, decodeForwardHead, [
     {"name":"handshake","property":"handshake","number":1,"type":"message","typeName":"Handshake","repeated":false,"id":false,"oneof":null},
@@ -1264,6 +1265,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"token_facts","property":"tokenFacts","number":11,"type":"message","typeName":"TokenFacts","repeated":false,"id":false,"oneof":null},
     {"name":"reply_bytes_max","property":"replyBytesMax","number":12,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"has_lanes","property":"hasLanes","number":13,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"id","property":"id","number":14,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   TokenFacts: defineMessage("quorate.TokenFacts", tokenFacts, encodeTokenFacts, decodeTokenFacts, [
     {"name":"simple","property":"simple","number":1,"type":"message","typeName":"SimpleTokenFacts","repeated":false,"id":false,"oneof":"kind"},

@@ -5,7 +5,7 @@
  *
  * A message that is at hand bypasses the writer, so a call has none until it pulls or writes.
  */
-import type { Holder } from "../../base/memory-account.ts";
+import type { Holder, Reader } from "../../base/memory-account.ts";
 import type { Pace, Producer, Room, Stake } from "../../base/producer.ts";
 import { ConnectionShare } from "../connection-share.ts";
 import type { Framing, LongMessage, LongReply, MessagePart } from "../service.ts";
@@ -41,7 +41,7 @@ interface QueueWait {
   readonly resume: () => void;
 }
 
-export class ResponseWriter implements Room, Holder {
+export class ResponseWriter implements Room, Holder, Reader {
   /** The size of the part of a long message that the outlet has read last. It is reserved until the outlet reads the next. */
   partBytes = 0;
   readonly #outlet: Outlet;
@@ -83,6 +83,10 @@ export class ResponseWriter implements Room, Holder {
     return this.#producerWait !== null || this.#awaitsClient() ? this.#partsRead : null;
   }
 
+  get readProgress(): number {
+    return this.#outlet.readProgress + (this.#call.reportedReads ?? 0);
+  }
+
   get heldBytes(): number {
     return this.#stake?.heldBytes ?? 0;
   }
@@ -111,7 +115,7 @@ export class ResponseWriter implements Room, Holder {
   /** See `UnaryCall.write` and `StreamCall.write`. */
   write(source: LongReply | LongMessage): void {
     if ("parts" in source) return void this.#writeMessage(source);
-    source.account.addHolder(source, this.#outlet);
+    source.account.addHolder(source, this);
     this.#call.replyInParts(source);
   }
 
@@ -214,7 +218,7 @@ export class ResponseWriter implements Room, Holder {
   #hold(stake: Stake | null): void {
     this.#stake?.account.removeHolder(this);
     this.#stake = stake;
-    stake?.account.addHolder(this, this.#outlet);
+    stake?.account.addHolder(this, this);
   }
 
   /** Never rejects, and may never settle if the call ends. */

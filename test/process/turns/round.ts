@@ -108,7 +108,7 @@ function bystands({ jobs }: ClientPlan): boolean {
 
 /** These clients begin before the load, so that nothing but slow clients can hold up a bystander. */
 function isEarly(plan: ClientPlan): boolean {
-  return isSlow(plan) || plan.jobs[0]?.kind === "pace" || bystands(plan);
+  return (isSlow(plan) && plan.startMs === 0) || plan.jobs[0]?.kind === "pace" || bystands(plan);
 }
 
 class Round {

@@ -54,6 +54,7 @@ export class ForwardedCall implements UnaryCall, StreamCall, Framing {
   /** Whether the service has replied, or has begun to. */
   isAnswered = false;
   isApplied = false;
+  reportedReads = 0;
   /** Whether the peer has sent a checksum, so that each response gets one too. */
   wantsChecksums = false;
   /** The peer's stream of `Peer.Forward`, which carries the requests and responses of this one call. */

@@ -15,6 +15,7 @@ import type {
 } from "../../../../src/grpc/service.ts";
 import { fail, failWith } from "../../../replica/consensus/fail.ts";
 import { WINDOW_BYTES } from "../../../replica/peer/dialer.ts";
+import { Relay } from "../../../replica/peer/relay.ts";
 import type { ForwardContext } from "./context.ts";
 import type { ArrivedCall } from "../routing/facts.ts";
 import { DeferredStream } from "../waiting-messages.ts";
@@ -33,6 +34,8 @@ export class Forwarder {
   forwardedCount = 0;
   /** Calls and streams that peers have forwarded to this member, and that are still open. host.ts counts them. */
   hostedCount = 0;
+  /** Those of them that have an ID. */
+  readonly hostedById: Map<string, { reportedReads: number }> = new Map();
   readonly #context: ForwardContext;
   readonly #outbound: Outbound = {
     calls: new Map(),
@@ -116,6 +119,7 @@ export class Forwarder {
       if (relayed.isAbandoned) relayed.cancel();
       else if (this.#context.replica.links.activeSinceMs(relayed.peer) === null) relayed.abort();
     }
+    this.#reportSlowReaders();
     const { paused } = this.#outbound;
     const longAgoMs = performance.now() - this.#context.replica.config.electionMs;
     for (const [relayed, sinceMs] of paused) {
@@ -137,6 +141,20 @@ export class Forwarder {
     for (const [call, relayed] of this.#outbound.calls) {
       fail(call, API_ERRORS.timeoutConnectionLost);
       relayed.abort();
+    }
+  }
+
+  /**
+   * Keeps the peer from evicting calls whose clients read too slowly to open the relay's window in time. The report has a stream
+   * of its own, because a write to a relay that the peer has ended would destroy the responses that are still unread.
+   */
+  #reportSlowReaders(): void {
+    const { memory, replica } = this.#context;
+    const slow = this.#outbound.calls.values().filter((relayed) => relayed.checkSlowReader());
+    for (const [peer, calls] of Map.groupBy(slow, (relayed) => relayed.peer)) {
+      const report = new Relay(memory.requests, replica.peers.clientOf(peer, "short"), null);
+      report.send({ readCalls: calls.map(({ id }) => id) });
+      report.close();
     }
   }
 

@@ -49,7 +49,10 @@ export class HostedCall implements StreamReceiver {
 
   onMessage(bytes: Uint8Array): void {
     try {
-      const { head, messages, halfClosed, recall } = decodeForwardRequest(copyBytes(bytes));
+      const { head, messages, halfClosed, recall, readCalls } = decodeForwardRequest(
+        copyBytes(bytes),
+      );
+      if (readCalls.length > 0) return this.#countReads(readCalls);
       const call = this.#call ?? this.#begin(head, hasChecksum(bytes));
       if (call === null) return;
       for (const message of messages) if (!call.ended) this.#deliver(call, message);
@@ -76,6 +79,7 @@ export class HostedCall implements StreamReceiver {
     this.#context.forwarder.hostedCount--;
     const [call, method] = [this.#call, this.#method];
     if (call === null) return;
+    this.#context.forwarder.hostedById.delete(call.head.id);
     call.onClosed();
     this.#receiver?.onClose();
     if (method?.kind === "unary" && this.#hasRequest && !call.isAnswered) method.onCancel?.(call);
@@ -94,8 +98,16 @@ export class HostedCall implements StreamReceiver {
     call.wantsChecksums = wantsChecksums;
     this.#call = call;
     this.#method = method;
+    if (head.id !== "") this.#context.forwarder.hostedById.set(head.id, call);
     if (method.kind !== "unary") this.#receiver = method.open(call);
     return call;
+  }
+
+  #countReads(ids: readonly string[]): void {
+    for (const id of ids) {
+      const call = this.#context.forwarder.hostedById.get(id);
+      if (call !== undefined) call.reportedReads++;
+    }
   }
 
   #reject(reason: string): null {

@@ -1,4 +1,5 @@
 /** What the unary calls and the streams that this member forwards have in common. */
+import { randomUUID } from "node:crypto";
 import type { ForwardHead, ForwardResponse } from "../../../../src/api/gen/peer.ts";
 import { assertDefined } from "../../../../src/base/assert.ts";
 import type { ServerCall } from "../../../../src/grpc/service.ts";
@@ -22,11 +23,14 @@ export interface Outbound {
 
 export abstract class RelayedCall<Call extends ServerCall = ServerCall> implements RelayListener {
   readonly peer: MemberId;
+  /** See `ForwardHead.id`. */
+  readonly id: string;
   protected readonly context: ForwardContext;
   protected readonly outbound: Outbound;
   protected readonly facts: ArrivedCall<Call>;
   protected readonly relay: Relay;
   readonly #lane: Lane;
+  #readProgress = 0;
 
   constructor(context: ForwardContext, outbound: Outbound, facts: ArrivedCall<Call>, lane: Lane) {
     this.peer = assertDefined(
@@ -37,6 +41,7 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
     this.outbound = outbound;
     this.facts = facts;
     this.#lane = lane;
+    this.id = lane === "short" ? "" : randomUUID();
     this.relay = new Relay(
       context.memory.requests,
       context.replica.peers.clientOf(this.peer, lane),
@@ -69,6 +74,14 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
   /** Whether the client no longer waits for anything. */
   get isAbandoned(): boolean {
     return this.facts.call.ended;
+  }
+
+  /** Whether the relay waits for a client that has read something since the last check. */
+  checkSlowReader(): boolean {
+    if (this.id === "" || !this.relay.isPaused) return false;
+    const earlier = this.#readProgress;
+    this.#readProgress = this.facts.call.readProgress ?? 0;
+    return this.#readProgress !== earlier;
   }
 
   /** Cancels the call at the peer. */
@@ -112,6 +125,7 @@ export abstract class RelayedCall<Call extends ServerCall = ServerCall> implemen
       login: loginFor(context, call),
       appliedIndex: Math.max(machine.appliedIndex, floor.inForce(floor.highest).index),
       hasLanes: true,
+      id: this.id,
       ...more,
     };
   }

@@ -21,7 +21,7 @@ function outcomesOf(head) {
   const outcomes = [];
   const member = fakeContext({
     diskIdentity: { isApart: (id) => id === APART },
-    forwarder: { hostedCount: 0 },
+    forwarder: { hostedCount: 0, hostedById: new Map() },
     identity,
     loop: { hasDurableMembers: true },
     machine: {
