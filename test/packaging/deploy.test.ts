@@ -197,7 +197,7 @@ describe("npm run deploy", { skip: NO_REGISTRY }, () => {
   it("offers no command that would be denied when it continues with data that has authentication on", async () => {
     await npmRun(...UNDEPLOY);
     const again = await npmRun(...DEPLOY);
-    assert.match(again, /has authentication on, so set `spec.auth` again/);
+    assert.match(again, /Authentication is enabled in its data, so set `spec.auth` again/);
     assert.deepEqual(offered(again), []);
   });
 

@@ -173,7 +173,7 @@ function printUsage(kubectl: Kubectl, isNew: boolean, hasAuth: boolean): void {
   if (isNew) for (const command of [put, get]) runVisibly(command, advice);
   const next =
     !isNew && !hasAuth && isDenied(get)
-      ? 'Its data has authentication on, so set `spec.auth` again. See "Users and roles" in docs/kubernetes.md.'
+      ? 'Authentication is enabled in its data, so set `spec.auth` again. See "Users and roles" in docs/kubernetes.md.'
       : `Try it:\n\n  ${toShellText(put)}\n  ${toShellText(get)}`;
   say(`\nThe cluster ${SAMPLE} is ready. ${next}\n`);
   say(
