@@ -230,6 +230,7 @@ const OPERATOR: Program = {
     "src/x509/": ["cluster/", "users/"],
     "src/archive/": ["backup/"],
     "src/backup/": ["backup/", "plugin/"],
+    "src/backup/layout.ts": ["cluster/plan/"],
     "src/backup/succession.ts": ["cluster/model/"],
     "src/backup/newest-state.ts": ["cluster/model/", "cluster/plan/"],
     "src/backup/transfer/result.ts": ["cluster/model/", "cluster/plan/", "cluster/observe/"],
