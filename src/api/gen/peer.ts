@@ -2703,7 +2703,7 @@ export interface ForwardRequest {
   halfClosed: boolean;
   /** The receiver stops serving the stream, and responds with its position. */
   recall: boolean;
-  /** Instead of a head: the IDs of calls whose clients have read something. A call's own window tells that only in large steps. */
+  /** Sent instead of a head. Has the IDs of the calls whose clients have read something. */
   readCalls: readonly string[];
 }
 

@@ -1,4 +1,4 @@
-/** The forwarding peer's window opens in steps of a megabyte, for which a slow client needs longer than the peer's patience. */
+/** The forwarding peer's window opens in steps of 1 MiB, which a slow client cannot read before the peer's timeout. */
 import { it } from "node:test";
 import type { ClientPlan, Conduct, Job, Plan } from "./plan.ts";
 import { runRound } from "./round.ts";
@@ -29,5 +29,5 @@ function listSlowly(shelf: number, reading: number): Promise<void> {
 it("a slow reader of a forwarded list gets no error while a compaction waits for it", () =>
   listSlowly(4, 100_000));
 
-it("a slow reader of a forwarded list gets its end after the peer has finished the call", () =>
+it("a slow reader of a forwarded list receives the rest after the peer has finished the call", () =>
   listSlowly(2, 700_000));

@@ -34,7 +34,7 @@ export class Forwarder {
   forwardedCount = 0;
   /** Calls and streams that peers have forwarded to this member, and that are still open. host.ts counts them. */
   hostedCount = 0;
-  /** Those of them that have an ID. */
+  /** The hosted calls that have an ID. */
   readonly hostedById: Map<string, { reportedReads: number }> = new Map();
   readonly #context: ForwardContext;
   readonly #outbound: Outbound = {
@@ -152,6 +152,8 @@ export class Forwarder {
     const { memory, replica } = this.#context;
     const slow = this.#outbound.calls.values().filter((relayed) => relayed.checkSlowReader());
     for (const [peer, calls] of Map.groupBy(slow, (relayed) => relayed.peer)) {
+      // The link to a removed member stays open for a while, but no new call can be made to it.
+      if (replica.machine.members.get(peer) === null) continue;
       const report = new Relay(memory.requests, replica.peers.clientOf(peer, "short"), null);
       report.send({ readCalls: calls.map(({ id }) => id) });
       report.close();
