@@ -98,8 +98,7 @@ describe("doctor on etcd", { timeout: 300_000 }, () => {
     assert.match(cause, /have the same data/);
     const unseen = ["disk space", "CPU", "memory", "growth", "load", "certificates"];
     assertUnchecked(verdict, unseen, /as with etcd/);
-    const gapOf = (name: string): string =>
-      `Could not get events from ${name}: it runs etcd or an older release of Quorate.`;
+    const gapOf = (name: string): string => `Could not get events from ${name}: it runs etcd.`;
     assert.deepEqual(verdict.gaps, ["m0", "m1", "m2"].map(gapOf));
   });
 

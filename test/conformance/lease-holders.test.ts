@@ -55,9 +55,7 @@ describe("holders", () => {
           ["vitess/locks", null],
         ],
       );
-      assert.deepEqual(gaps, [
-        "Could not get the holders of leases from m0: it runs etcd or an older release of Quorate.",
-      ]);
+      assert.deepEqual(gaps, ["Could not get the holders of leases from m0: it runs etcd."]);
       const lease = await users.leaseOf(id);
       assert.deepEqual([lease?.ttlSeconds, lease?.keys[0]?.text], [60, `vitess/locks/${id}`]);
       assert.ok((lease?.remainingSeconds ?? 0) > 30);
