@@ -182,7 +182,7 @@ describe("three members under etcd's benchmark", () => {
               return (await pki.get(`${clientUrl}/version`)).serial === printed(serial);
             });
           }
-          const words = [...pki.clientFlags, "endpoint", "health"];
+          const words = [...pki.clientFlags, "--command-timeout=30s", "endpoint", "health"];
           const health = await etcdctl(cluster.endpoints, ...words);
           assert.equal(health.code, 0, health.stderr);
         };
