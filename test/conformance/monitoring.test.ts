@@ -50,10 +50,15 @@ const RANGES_A_ROUND = 20;
 
 /** Sends requests of every kind for some seconds, so that Prometheus can compute rates. */
 async function load(cluster: Cluster, tls: Pki, seconds: number): Promise<void> {
-  const etcdctl = [tool("etcdctl"), `--endpoints=${cluster.endpoints}`, ...tls.clientFlags];
+  // A series has a rate only from a member's second request of that type on, so all writes go to one member.
+  const etcdctl = [
+    tool("etcdctl"),
+    `--endpoints=${cluster.members[0].endpoint}`,
+    ...tls.clientFlags,
+  ];
   const watch = new Running([...etcdctl, "watch", "--prefix", "key"]);
   const end = performance.now() + seconds * 1000;
-  for (let at = 0; performance.now() < end; at++) {
+  for (let at = 0; at < 3 || performance.now() < end; at++) {
     await run([...etcdctl, "put", `key${at}`, "value"]);
     await run([...etcdctl, "get", `key${at}`]);
     await run([...etcdctl, "lease", "grant", "60"]);
