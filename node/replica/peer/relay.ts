@@ -31,6 +31,7 @@ export interface RelayListener {
 
 /** The memory of a request in grpc-js, apart from its bytes. */
 const WRITE_BYTES = 128;
+const MERGED_BYTES_MAX = 64 * 1024;
 
 export class Relay {
   /** The memory of the requests that have not been written to a connection yet. It also counts in the account. */
@@ -40,6 +41,9 @@ export class Relay {
   readonly #checker = new StreamChecker();
   readonly #listener: RelayListener | null;
   readonly #stream: ClientDuplexStream<Buffer, ForwardResponse>;
+  /** The encoded requests that wait for the current write. */
+  readonly #waiting: Buffer[] = [];
+  #isWriting = false;
   #isClosed = false;
   #isPaused = false;
   /** Delivers the response that arrived during a pause. grpc-js reads no further response until then. */
@@ -74,14 +78,10 @@ export class Relay {
     if (this.#isClosed) return;
     // The messages are copied first, because a service's message is in the buffer that all encoders share.
     const messages = (fields.messages ?? []).map((message) => Buffer.from(message));
-    const bytes = requestFor(
-      this.#client,
-      encodeForwardRequest(forwardRequest({ ...fields, messages })),
-    );
-    this.#addUnsentBytes(WRITE_BYTES + bytes.length);
-    this.#stream.write(bytes, () => {
-      if (!this.#isClosed) this.#addUnsentBytes(-WRITE_BYTES - bytes.length);
-    });
+    const encoded = encodeForwardRequest(forwardRequest({ ...fields, messages }));
+    this.#addUnsentBytes(WRITE_BYTES + encoded.length);
+    if (this.#isWriting) this.#waiting.push(Buffer.from(encoded));
+    else this.#write(encoded, 1);
   }
 
   pause(): void {
@@ -130,6 +130,29 @@ export class Relay {
     });
   };
 
+  /** Writes `count` requests as one. */
+  #write(encoded: Uint8Array, count: number): void {
+    const countedBytes = count * WRITE_BYTES + encoded.length;
+    this.#isWriting = true;
+    this.#stream.write(requestFor(this.#client, encoded), () => {
+      if (this.#isClosed) return;
+      this.#isWriting = false;
+      this.#addUnsentBytes(-countedBytes);
+      if (this.#waiting.length > 0) this.#writeWaiting();
+    });
+  }
+
+  /**
+   * grpc-js needs an iteration of the event loop for each write, so a busy member would fall ever further behind a client's lease
+   * renewals. Requests are therefore joined, which protobuf decodes as one request with all their messages.
+   */
+  #writeWaiting(): void {
+    let bytes = 0;
+    const excessAt = this.#waiting.findIndex(({ length }) => (bytes += length) > MERGED_BYTES_MAX);
+    const merged = this.#waiting.splice(0, excessAt < 0 ? Infinity : Math.max(1, excessAt));
+    this.#write(Buffer.concat(merged), merged.length);
+  }
+
   /** If this throws, grpc-js cancels the stream. No later response may be passed on, because one is missing before it. */
   #decode(bytes: Buffer): ForwardResponse {
     try {
@@ -149,6 +172,7 @@ export class Relay {
   #release(): boolean {
     if (this.#isClosed) return false;
     this.#isClosed = true;
+    this.#waiting.length = 0;
     this.#addUnsentBytes(-this.unsentBytes);
     this.resume();
     this.#listener?.onClosed();
