@@ -124,6 +124,10 @@ it("a forwarding peer queues only a limited amount for all forwarded watches tog
       const watches = await Promise.all(
         Array.from({ length: STREAMS }, () => watchAt(client, { key: KEY })),
       );
+      // A member keeps its watches until it is late, and then moves them at its next heartbeat.
+      await until("all streams are at one peer", 60_000, async () =>
+        (await Promise.all([leader, other].map(streamsAt))).includes(STREAMS),
+      );
       const forwardingPeer = (await streamsAt(leader)) > 0 ? leader : other;
       const cut = sickness.begin(sick, { kind: "cut" });
       await putAt(leader, "k", LARGE);
