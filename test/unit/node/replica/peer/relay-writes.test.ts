@@ -19,8 +19,7 @@ async function relayed(test, messages) {
       if (request.recall) recalled.resolve();
     });
   server.register(Peer.forward.path, serve, (bytes) => bytes, decodeForwardRequest, "bidi");
-  const port = await promisify(server.bindAsync).call(
-    server,
+  const port = await promisify(server.bindAsync.bind(server))(
     "127.0.0.1:0",
     ServerCredentials.createInsecure(),
   );
