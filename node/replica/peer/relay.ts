@@ -31,6 +31,7 @@ export interface RelayListener {
 
 /** The memory of a request in grpc-js, apart from its bytes. */
 const WRITE_BYTES = 128;
+/** Waiting requests are joined up to this size. A larger one is written alone. */
 const MERGED_BYTES_MAX = 64 * 1024;
 
 export class Relay {
@@ -98,7 +99,7 @@ export class Relay {
 
   /**
    * Ends the stream, which cancels the call if it is still running. The peer still sends what it has queued. Short calls end
-   * this way, because a server limits resets per second.
+   * this way, because a server limits resets per second. Requests that wait for an earlier write are dropped.
    */
   close(): void {
     if (!this.#release()) return;

@@ -45,7 +45,7 @@ it("small messages that wait for the connection share a request, and keep their 
   assert.equal((await relayed(test, messages)).length, 2);
 });
 
-it("large messages do not add up to a request that the peer would reject", async (test) => {
+it("each large message has a request of its own", async (test) => {
   const messages = Array.from({ length: 6 }, (_, at) => Buffer.alloc(1_000_000, at));
   const requests = await relayed(test, messages);
   assert.ok(requests.every((request) => request.messages.length <= 1));
