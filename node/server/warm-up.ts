@@ -1,8 +1,10 @@
 /**
  * Takes one transaction through the code that a client's first write needs, from its HTTP/2 frames to its response. V8 compiles a
- * function at its first call, and that would take most of the time of the first write.
+ * function at its first call, and that would take most of the time of the first write. This costs a few percent of the start's
+ * CPU time, whereas compiling all functions would take 12 MiB.
  *
- * Nothing here belongs to the member: the connection is in memory, and the state machine has no disk.
+ * Nothing here belongs to the member: the connection is in memory, and the state machine has no disk. Admission and the recorder
+ * need the real member, so the first write still compiles those.
  */
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
