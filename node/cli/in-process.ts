@@ -1,6 +1,7 @@
 /** Gives a command the whole process: its signals, its standard streams, and its exit code. */
 import { isSea } from "node:sea";
 import type { Writable } from "node:stream";
+import { inspect } from "node:util";
 import { QuorateError } from "../../src/base/errors.ts";
 import { exactEnvironment } from "../../src/process/exact-words.ts";
 import { ensurePromptExit, exitWhenIdle } from "../../src/process/prompt-exit.ts";
@@ -27,9 +28,9 @@ export async function runInProcess(run: (io: CommandIo) => Promise<number>): Pro
     } else if (performance.now() - received.atMs > SAME_SIGNAL_MS) endBySignal(signal);
   });
   // The output may be closed early, as in `quorate … | head`.
-  let outputErrorCode = EXIT_FAILURE;
-  process.stdout.on("error", () => process.exit(outputErrorCode));
-  process.stderr.on("error", () => process.exit(outputErrorCode));
+  let failureCode = EXIT_FAILURE;
+  process.stdout.on("error", () => process.exit(failureCode));
+  process.stderr.on("error", () => process.exit(failureCode));
   const io: CommandIo = {
     // Node opens the stream at the first use, and few commands need it.
     get stdin() {
@@ -41,7 +42,13 @@ export async function runInProcess(run: (io: CommandIo) => Promise<number>): Pro
     environment: exactEnvironment(),
     signal: abort.signal,
     ownCommand: isSea() ? [process.execPath] : process.argv.slice(0, 2),
-    setOutputErrorCode: (code) => (outputErrorCode = code),
+    setFailureCode(code) {
+      failureCode = code;
+      process.on("uncaughtException", (thrown) => {
+        process.stderr.write(`${inspect(thrown)}\n`);
+        process.exit(code);
+      });
+    },
   };
   const code = await run(io);
   // The end of the process would discard output that a pipe has not accepted yet.

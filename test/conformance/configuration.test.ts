@@ -248,6 +248,20 @@ for (const product of ["quorate", "etcd"] as const)
       assert.deepEqual([code, readdirSync(TMPDIR), stderr], [2, [], ""]);
     });
 
+    it("lets diff exit with 2 after an uncaught error, because 1 means a difference", async () => {
+      const fault = pathOf("fault.mjs");
+      writeFileSync(
+        fault,
+        'process.stderr.write = () => { delete process.stderr.write; void Promise.reject(new Error("injected")); };',
+      );
+      const line = `ctl diff /none/ --from-prefix=/neither/ --endpoints=${cluster.endpoints}`;
+      const { code, stderr } = await runProgram([...commandOf("quorate"), ...line.split(" ")], {
+        env: { NODE_OPTIONS: `--import=${fault}` },
+        timeoutMs: 120_000,
+      });
+      assert.deepEqual([code, /Error: injected/.test(stderr)], [2, true], stderr);
+    });
+
     it("shows a Secret in no plan, and in a diff or a history only if told to", async () => {
       const secret = (token: string): string =>
         JSON.stringify({ apiVersion: "v1", kind: "Secret", metadata: {}, stringData: { token } });

@@ -15,8 +15,8 @@ export interface CommandIo {
   readonly signal: AbortSignal;
   /** The command that starts this program again. Absent if the commands run inside another program. */
   readonly ownCommand?: readonly string[];
-  /** Replaces 1 as the code with which the process exits if its output cannot be written. */
-  readonly setOutputErrorCode?: (code: number) => void;
+  /** Replaces 1 as the code with which the process exits if its output cannot be written, or after an uncaught error. */
+  readonly setFailureCode?: (code: number) => void;
 }
 
 /** Erases the progress line of a terminal. */

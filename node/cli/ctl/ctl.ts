@@ -85,7 +85,7 @@ export async function runTool(tool: Tool, args: readonly string[], io: CommandIo
     }
     const { command, rest } = found;
     ({ atSignal } = command);
-    if (command.errorCodeMin !== undefined) io.setOutputErrorCode?.(command.errorCodeMin);
+    if (command.errorCodeMin !== undefined) io.setFailureCode?.(command.errorCodeMin);
     const table = { ...HELP_FLAG, ...command.flags, ...GLOBAL_FLAGS, ...tool.globals };
     // The line is parsed twice, because its flags determine which environment variables apply.
     const { given } = parseLine(table, rest);
