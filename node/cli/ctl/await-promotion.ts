@@ -5,6 +5,7 @@ import { Cluster } from "../../../src/api/gen/methods.ts";
 import { ClientError } from "../../../src/client/error.ts";
 import type { Context } from "./context.ts";
 import { CtlError, Exit } from "./exit.ts";
+import { type DescribeBadId, memberIdAmong, membersMatching } from "./member-id.ts";
 
 const RETRY_MS = 500;
 const UNSTARTED = "no member has that name, but a learner has yet to start";
@@ -21,17 +22,17 @@ export async function promote(ctl: Context, id: bigint): Promise<Promotion> {
   return { id, answer, wasVoter: false };
 }
 
-/** `given` is the member's ID or name, and `findId` looks it up. Says on standard error what it waits for. */
+/** `given` is the member's ID or name. Says on standard error what it waits for. */
 export async function awaitPromotion(
   ctl: Context,
   given: string,
-  findId: () => Promise<bigint>,
+  describe: DescribeBadId,
 ): Promise<Promotion> {
   const limitMs = ctl.isSet("command-timeout") ? ctl.flags["command-timeout"] : Infinity;
   const deadlineMs = performance.now() + limitMs;
   for (let lastReason: string | null = null; ;) {
-    const outcome: Promotion | string = await attempt(ctl, given, findId).catch((thrown: unknown) =>
-      reasonToWait(thrown, lastReason !== null),
+    const outcome: Promotion | string = await attempt(ctl, given, describe).catch(
+      (thrown: unknown) => reasonToWait(thrown, lastReason !== null),
     );
     if (typeof outcome !== "string") return outcome;
     if (performance.now() >= deadlineMs)
@@ -48,16 +49,14 @@ export async function awaitPromotion(
 async function attempt(
   ctl: Context,
   given: string,
-  findId: () => Promise<bigint>,
+  describe: DescribeBadId,
 ): Promise<Promotion | typeof UNSTARTED> {
   const list = await (await ctl.client()).call(Cluster.memberList, { linearizable: true }, "read");
   // The cluster learns a member's name only when that member starts.
-  const isListed = list.members.some(
-    ({ id, name }) => name === given || id.toString(16) === given.toLowerCase().replace(/^0+/, ""),
-  );
+  const isListed = membersMatching(list.members, given).length > 0;
   if (!isListed && list.members.some(({ name, isLearner }) => isLearner && name === ""))
     return UNSTARTED;
-  const id = await findId();
+  const id = memberIdAmong(list.members, given, describe);
   const isVoter = list.members.some((member) => member.id === id && !member.isLearner);
   return isVoter ? { id, answer: list, wasVoter: true } : await promote(ctl, id);
 }

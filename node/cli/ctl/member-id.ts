@@ -4,26 +4,38 @@ import type { Context } from "./context.ts";
 import { badArgs, messageOf } from "./exit.ts";
 import { parseUint64 } from "./go-text.ts";
 
-/**
- * Resolves with the ID of the member whose hexadecimal ID is `text`, or else whose name it is. An ID that no member has is
- * returned too, so that the cluster rejects it. `describe` turns the reason why `text` is no ID into etcdctl's message.
- */
+/** Turns the reason why an argument is no ID into etcdctl's message. */
+export type DescribeBadId = (reason: string) => string;
+
+type Members = readonly { readonly id: bigint; readonly name: string }[];
+
 export async function memberIdOf(
   ctl: Context,
   text: string,
-  describe: (reason: string) => string,
+  describe: DescribeBadId,
 ): Promise<bigint> {
-  const id = parseId(text);
   const members = await (await ctl.client()).cluster.list({ serializable: true });
-  if (typeof id === "bigint" && members.some((member) => member.id === id)) return id;
+  return memberIdAmong(members, text, describe);
+}
+
+/** Returns the member whose hexadecimal ID is `text`, or else those whose name it is. */
+export function membersMatching(members: Members, text: string): Members {
+  const id = parseId(text);
+  const withId = members.filter((member) => member.id === id);
   // A member that has never started has an empty name.
-  const named = members.filter(({ name }) => name !== "" && name === text);
-  const [first, second] = named;
+  return withId.length > 0 ? withId : members.filter(({ name }) => name !== "" && name === text);
+}
+
+/** Returns the ID of the one member that matches. An ID that no member has is returned too, so that the cluster rejects it. */
+export function memberIdAmong(members: Members, text: string, describe: DescribeBadId): bigint {
+  const matching = membersMatching(members, text);
+  const [first, second] = matching;
   if (second !== undefined) {
-    const ids = named.map((member) => member.id.toString(16)).join(", ");
+    const ids = matching.map((member) => member.id.toString(16)).join(", ");
     throw badArgs(`several members have the name ${printable(text)}: use one of the IDs ${ids}`);
   }
   if (first !== undefined) return first.id;
+  const id = parseId(text);
   if (typeof id === "bigint") return id;
   const names = members.map((member) => printable(member.name) || member.id.toString(16));
   throw badArgs(`${describe(id)}\nNo member has that name either: use one of ${names.join(", ")}.`);

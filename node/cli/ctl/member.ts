@@ -175,10 +175,9 @@ export const MEMBER_COMMANDS = [
     formats: MESSAGE_FORMATS,
     misuse: NO_ID,
     async run(ctl, [text]) {
-      const findId = (): Promise<bigint> => memberIdOf(ctl, text, badIdText);
       const { id, answer, wasVoter } = await (ctl.flags.wait
-        ? awaitPromotion(ctl, text, findId)
-        : promote(ctl, await findId()));
+        ? awaitPromotion(ctl, text, badIdText)
+        : promote(ctl, await memberIdOf(ctl, text, badIdText)));
       const outcome = wasVoter ? "already votes" : "promoted";
       ctl.show({
         message: ["MemberPromoteResponse", answer],
