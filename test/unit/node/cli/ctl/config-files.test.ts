@@ -9,7 +9,7 @@ import * as fc from "fast-check";
 import { parse } from "yaml";
 import type { CommandIo } from "../../../../../node/cli/base/command-io.ts";
 import { documentText, readDocument } from "../../../../../node/cli/ctl/config/document.ts";
-import type { Entry } from "../../../../../node/cli/ctl/config/entries.ts";
+import { type Entry, LIMITS } from "../../../../../node/cli/ctl/config/entries.ts";
 import { Source } from "../../../../../node/cli/ctl/config/fields.ts";
 import { readFolder, writeFolder } from "../../../../../node/cli/ctl/config/folder.ts";
 import { toKey } from "../../../../../src/base/bytes.ts";
@@ -219,6 +219,21 @@ describe("a folder", () => {
       writeFolder(io, join(folder.path, "out"), PREFIX, entriesOf({ "a/b": "" })),
     );
     assert.deepEqual(readdirSync(folder.path), []);
+  });
+
+  it("is rejected past the limit of its keys, and if links multiply its folders", async (t) => {
+    using folder = scratch();
+    t.mock.property(LIMITS.folder, "keys", 3);
+    const [files, links] = [join(folder.path, "files"), join(folder.path, "links")];
+    await writeFolder(IO, files, PREFIX, entriesOf({ a: "", "b/a": "", "b/b": "" }));
+    assert.equal((await readFolder(IO, files, PREFIX)).length, 3);
+    writeFileSync(join(files, "c"), "");
+    await assert.rejects(readFolder(IO, files, PREFIX), /too large.* and 3 keys/);
+
+    mkdirSync(join(links, "a/b/c"), { recursive: true });
+    symlinkSync("a", join(links, "also-a"));
+    symlinkSync("b", join(links, "a/also-b"));
+    await assert.rejects(readFolder(IO, links, PREFIX), /too large/);
   });
 
   it("is read without .git, and with the links that stay inside", async () => {
