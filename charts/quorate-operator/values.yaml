@@ -64,8 +64,7 @@ rbac:
   # Add permissions for the custom resources to the ClusterRoles view, edit and admin.
   aggregate: true
 
-# Measured memory: 145 MiB without clusters, 285 MiB with ten, 390 MiB with a hundred, and some more for the connections to
-# their members.
+# The operator's memory grows with the number of clusters. docs/performance.md has the measurements.
 resources:
   requests: {cpu: 50m, memory: 256Mi}
   limits: {memory: 1Gi}
