@@ -64,7 +64,7 @@ export const DAY: Readonly<Record<string, { title: string; p99?: Bounds; cpu?: B
   "day-50": { title: "50 writes a second", p99: { floor: 1.26, goal: 0.75 }, cpu: { goal: 0.9 } },
   "day-500": { title: "500 writes a second", p99: { floor: 0.8, goal: 0.6 }, cpu: { goal: 0.95 } },
   [AFTER_LOAD]: {
-    title: "500, five seconds after a bulk load",
+    title: "500 writes a second, just after a bulk load",
     p99: { goal: 0.3, reason: NEW_MEMBERS },
   },
   "day-list": {

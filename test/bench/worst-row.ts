@@ -14,8 +14,8 @@ const TIME_UNIT = /, m?s$/;
 export function describeWorstRows(page: string): string {
   const all = (page.match(/(?:^\|.*\n)+/gm) ?? []).flatMap(comparisonsIn);
   const day = all.filter(({ row }) => Object.values(DAY).some(({ title }) => title === row));
-  return `  In the worst row of all tables, Quorate takes ${describeWorst(all)}.
-  In the worst row of an ordinary day, it takes ${describeWorst(day)}.`;
+  return `  In its worst benchmark, Quorate takes ${describeWorst(all)}.
+  In its worst benchmark of everyday load, it takes ${describeWorst(day)}.`;
 }
 
 function describeWorst(all: readonly Comparison[]): string {
