@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
 
-export const RELEASE_0_6 = "87850525";
+export const RELEASE_0_6 = "2a3d2fcf";
 
 export const RELEASES = [
   "ca9daa4",
