@@ -1,25 +1,32 @@
 /** Builds a release from the Git history, once for each machine. Its sources would be slower than what its users run. */
-import { cpSync, existsSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../support/released-build.ts";
+import { NO_RELEASED_BUILD } from "../support/released-build.ts";
+import { ROOT } from "../support/scan.ts";
 import { CACHE, succeed } from "../support/tools.ts";
 
-const BUILD_MS_MAX = 600_000;
+const STEP_MS_MAX = 600_000;
 
-/** `release` is a commit. Returns a folder that `commandOf` accepts. */
-export async function builtRelease(release: string): Promise<string> {
-  const folder = join(CACHE, "releases", release);
-  if (!existsSync(folder)) {
-    if (NO_RELEASED_BUILD !== false) throw new Error(NO_RELEASED_BUILD);
-    using sources = unpackReleasedBuild(release, ["operator", "tsconfig.json"]);
-    await succeed(["npm", "run", "build"], { cwd: sources.folder, timeoutMs: BUILD_MS_MAX });
-    for (const part of ["dist/bin", "package.json"])
-      cpSync(join(sources.folder, part), join(`${folder}.partial`, part), { recursive: true });
-    renameSync(`${folder}.partial`, folder);
-  }
-  // The checkout that built the release may be gone.
-  const modules = join(folder, "node_modules");
-  rmSync(modules, { force: true });
-  symlinkSync(join(import.meta.dirname, "../../node_modules"), modules);
+/** The commits of the releases that benchmarks compare with. */
+export const BASELINES = { "0.2.0": "c00d1e95", "0.4.0": "9d764e7c" } as const;
+
+/** Returns a folder that `commandOf` accepts. The release gets its own libraries, since it does not compile with today's. */
+export async function builtRelease(version: keyof typeof BASELINES): Promise<string> {
+  const folder = join(CACHE, "releases", version);
+  if (existsSync(folder)) return folder;
+  if (NO_RELEASED_BUILD !== false) throw new Error(NO_RELEASED_BUILD);
+  const cwd = `${folder}.partial`;
+  const sources = join(cwd, "sources.tar");
+  rmSync(cwd, { recursive: true, force: true });
+  mkdirSync(cwd, { recursive: true });
+  for (const step of [
+    ["git", "-C", ROOT, "archive", `--output=${sources}`, BASELINES[version]],
+    ["tar", "-xf", sources],
+    // The release's scripts would download an older Node.
+    ["npm", "ci", "--ignore-scripts", "--no-audit"],
+    ["npm", "run", "build"],
+  ])
+    await succeed(step, { cwd, timeoutMs: STEP_MS_MAX });
+  renameSync(cwd, folder);
   return folder;
 }

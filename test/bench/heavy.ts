@@ -84,7 +84,7 @@ async function measure(loads: readonly string[]): Promise<string[]> {
   for (const load of loads) {
     const outcomes: Outcomes = (all[load] = {});
     for (const name of sides) {
-      const side = options[name] === "0.4.0" ? await builtRelease("9d764e7c") : options[name];
+      const side = options[name] === "0.4.0" ? await builtRelease("0.4.0") : options[name];
       try {
         outcomes[name] = await runTrial({ load, side, seconds, scale, tls });
       } catch (error) {

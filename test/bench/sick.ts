@@ -35,7 +35,7 @@ interface Measured extends RowOutcomes {
 
 const SECONDS = 15;
 /** The last release that forwards no calls. The rows with a busy client are also compared with it. */
-const BASELINE = { name: "0.2.0", release: "c00d1e95" } as const;
+const BASELINE = "0.2.0";
 
 type Columns = Readonly<Record<string, (outcome: Outcome) => string | number | undefined>>;
 
@@ -79,7 +79,7 @@ async function measureRow(row: Row, options: SickOptions): Promise<Measured> {
     };
     const isSkipped = isImmune || interrupted.aborted;
     const measure = async (): Promise<Outcome> => {
-      const program = side === BASELINE.name ? await builtRelease(BASELINE.release) : side;
+      const program = side === BASELINE ? await builtRelease(BASELINE) : side;
       return await runTrial({ row, side: program, seconds, tls, logs });
     };
     const outcome = isSkipped ? null : await measure().catch(onFailure);
@@ -107,7 +107,7 @@ function headOf(row: Row, options: SickOptions): string {
 
 function namesOf({ busy }: Row, { sides }: SickOptions): string[] {
   if (sides.b === "none") return [sides.a];
-  return busy === undefined ? [sides.a, sides.b] : [sides.a, sides.b, BASELINE.name];
+  return busy === undefined ? [sides.a, sides.b] : [sides.a, sides.b, BASELINE];
 }
 
 /** Prints each row when it is measured. Returns the complaints. */
