@@ -1,6 +1,6 @@
 # Generated from charts/quorate-operator by `npm run generate`.
 # No image is published under the default name, and none is pulled: replace it as docs/kubernetes.md shows.
-# Checksum of the templates: 6b49903b7b4775f6
+# Checksum of the templates: 687bdf34c598cd38
 apiVersion: v1
 kind: Namespace
 metadata:
